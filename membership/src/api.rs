@@ -12,16 +12,16 @@ use runtime::tls::Tls;
 use serde::de::DeserializeOwned;
 use thiserror::Error;
 
-use crate::protocol::{Call, Greeting, PORT, Request};
+use crate::protocol::{Call, PORT, Request, ServerInfo};
 use crate::token::{Token, fingerprint};
 use crate::{Result, Secret};
 
 const _: () = assert!(PORT == gateway::PORT);
 
-/// Maximum time for a server's greeting. It needs no work, so a dead server is passed over soon.
-const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
-/// Maximum size of a greeting, which comes from a server that has proved nothing yet.
-const MAX_GREETING_BYTES: usize = 16 << 10;
+/// Maximum time for a server's [`ServerInfo`]. It needs no work, so a dead server is passed over soon.
+const INFO_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum size of that response, which comes from a server that has proved nothing yet.
+const MAX_INFO_BYTES: usize = 16 << 10;
 /// Maximum time for the response to a call.
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -66,16 +66,16 @@ impl Servers {
     }
 
     /// Finds a server that shows the authority of a token. Nothing secret is sent meanwhile.
-    pub async fn of_token(token: &Token) -> Result<(Self, Greeting)> {
+    pub async fn of_token(token: &Token) -> Result<(Self, ServerInfo)> {
         let anybody = Client::new(Node::offline_with(Tls::client(None)?), None)
-            .with_timeout(GREETING_TIMEOUT)
-            .with_max_response_bytes(MAX_GREETING_BYTES);
+            .with_timeout(INFO_TIMEOUT)
+            .with_max_response_bytes(MAX_INFO_BYTES);
         let (mut reasons, mut stranger) = (String::new(), None);
         for (index, address) in token.servers.iter().enumerate() {
-            match request::<Greeting>(&anybody, *address, None).await {
-                Ok(greeting) if fingerprint(&greeting.authority) == token.authority => {
+            match request::<ServerInfo>(&anybody, *address, None).await {
+                Ok(info) if fingerprint(&info.authority) == token.authority => {
                     let addresses = token.servers.get(index..).unwrap_or_default();
-                    return Ok((Self::new(&greeting.authority, addresses)?, greeting));
+                    return Ok((Self::new(&info.authority, addresses)?, info));
                 }
                 Ok(_) => stranger = Some(address),
                 Err(CallError::Unreachable(reason)) => reasons += &reason,
@@ -94,8 +94,8 @@ impl Servers {
     }
 
     /// Checks that the first server answers.
-    pub async fn greet(&self) -> Result<Greeting> {
-        let client = Client::new(self.node.clone(), None).with_timeout(GREETING_TIMEOUT);
+    pub async fn info(&self) -> Result<ServerInfo> {
+        let client = Client::new(self.node.clone(), None).with_timeout(INFO_TIMEOUT);
         let first = self.addresses.first().ok_or("The cluster has no server.")?;
         Ok(request(&client, *first, None).await?)
     }
@@ -143,7 +143,7 @@ impl Servers {
     }
 }
 
-/// Makes a call, or else asks for the greeting.
+/// Makes a call, or else asks for the [`ServerInfo`].
 async fn request<T: DeserializeOwned>(
     client: &Client,
     address: Ipv4Addr,

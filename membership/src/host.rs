@@ -29,6 +29,9 @@ pub trait Host: Send {
     /// Restarts ZooKeeper, which then shows the machine's present certificate.
     fn restart_zookeeper(&self) -> Work;
 
+    /// Stops the master, the scheduler and ZooKeeper, also for the next boot. It can be repeated.
+    fn step_down(&self) -> Work;
+
     /// Returns whether the ZooKeeper of a server is part of its ensemble.
     fn zookeeper_serves(&self, server: Ipv4Addr) -> LocalBoxFuture<'static, bool>;
 

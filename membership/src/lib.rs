@@ -90,8 +90,11 @@ async fn run() -> Result<ExitReason> {
 
 async fn run_server(machine: Machine, servers: Servers) -> Result<ExitReason> {
     let cluster = store::load_cluster()?;
-    // The other daemons start after this one, so they never see a certificate that expired while the machine was off.
     let system = System::new(servers.node().clone());
+    if cluster.has_revoked(&machine) {
+        system.step_down().await?;
+    }
+    // The other daemons start after this one, so they never see a certificate that expired while the machine was off.
     let update = own_update(
         &machine,
         &Arc::new(cluster.clone()),

@@ -24,7 +24,7 @@ use crate::host::{Host, TICK_INTERVAL};
 use crate::logins::Logins;
 use crate::machine::Machine;
 use crate::people::Rank;
-use crate::protocol::{Call, Greeting, MachineState, Refusal};
+use crate::protocol::{Call, MachineState, Refusal, ServerInfo};
 use crate::roster::ADMIN;
 use crate::{Result, Secret, gateway, list};
 
@@ -202,12 +202,12 @@ impl Actor for Membership {
     const KIND: &'static str = "membership";
 
     fn declare(declaration: &mut Declaration<Self>) {
-        let greeting = Help::new("Shows the cluster's authority.", "{authority, time}");
+        let info = Help::new("Shows the cluster's authority.", "{authority, time}");
         let calls = Help::new(
             "Calls of machines and commands.",
             "POST a call as JSON. It carries its own proof.",
         );
-        declaration.endpoint("authority", greeting, Self::greet);
+        declaration.endpoint("authority", info, Self::info);
         declaration.endpoint("v1", calls, Self::call);
     }
 
@@ -237,9 +237,9 @@ impl Membership {
         context.after(TICK_INTERVAL, Self::tick);
     }
 
-    fn greet(&mut self, _: Request, responder: Responder, context: &mut Context<'_, Self>) {
+    fn info(&mut self, _: Request, responder: Responder, context: &mut Context<'_, Self>) {
         let cluster = &self.batch.published().load().cluster;
-        responder.answer(Response::json(&Greeting {
+        responder.answer(Response::json(&ServerInfo {
             authority: cluster.authority.certificate.clone(),
             time: context.wall_time().as_secs(),
             defaults: cluster.roster.defaults.clone(),
@@ -407,6 +407,16 @@ impl BatchActor for Membership {
                         .zip(results)
                         .filter_map(|(it, serves)| serves.then_some(it));
                     actor.feed(Input::ZooKeepersProbed(serving.collect()), context);
+                });
+            }
+            Effect::StepDown => {
+                context.run(self.host.step_down(), |_, result, _| {
+                    if let Err(error) = result {
+                        warn!(
+                            error,
+                            "this server is replaced, but its daemons may still lead"
+                        );
+                    }
                 });
             }
             Effect::RestartZooKeeper => {

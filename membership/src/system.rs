@@ -105,6 +105,23 @@ impl Host for System {
         })
     }
 
+    fn step_down(&self) -> Work {
+        blocking(|| {
+            if !has_systemd() {
+                return Err("stop mesos-master, mesos-scheduler and ZooKeeper by hand".into());
+            }
+            let services = [Service::Scheduler, Service::Master, Service::ZooKeeper];
+            // Each `disable` reloads systemd.
+            if systemctl("is-enabled", &services).is_ok() {
+                warn!(
+                    "other servers have replaced this one: stopping its master, scheduler and ZooKeeper"
+                );
+                systemctl("disable --now --no-block", &services)?;
+            }
+            Ok(())
+        })
+    }
+
     fn zookeeper_serves(&self, server: Ipv4Addr) -> LocalBoxFuture<'static, bool> {
         let node = self.node.clone();
         let lacks_majority = async move {

@@ -64,6 +64,11 @@ impl Cluster {
         self.is_catching_up
     }
 
+    /// Returns whether a machine was removed, or replaced by another one or by a restore.
+    pub fn has_revoked(&self, machine: &Machine) -> bool {
+        self.roster.revoked.contains_key(&machine.secret.id())
+    }
+
     /// Returns the time between two calls of an agent.
     pub(crate) fn refresh_seconds(&self) -> u64 {
         (self.roster.machines.len() / REFRESHES_PER_SECOND) as u64

@@ -1,6 +1,6 @@
 //! The calls that `mesos-membership` takes on a server, as JSON over HTTPS.
 //!
-//! `GET /authority` returns a [`Greeting`]. `POST /v1` takes a [`Call`], which carries its own proof. The port asks for
+//! `GET /authority` returns a [`ServerInfo`]. `POST /v1` takes a [`Call`], which carries its own proof. The port asks for
 //! no client certificate, so that a machine can return after its certificate has expired.
 
 use std::collections::BTreeMap;
@@ -31,7 +31,7 @@ pub const FRAMEWORK_PREFIX: &str = "frameworks/";
 
 /// The facts that a server tells everybody.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Greeting {
+pub struct ServerInfo {
     /// The certificate of the cluster's authority.
     pub authority: String,
     /// The server's clock, in seconds since 1970.
@@ -55,7 +55,7 @@ pub enum Call {
         #[serde(default)]
         ports: Vec<u16>,
     },
-    /// Adds a machine, in place of any other at its address. Returns a [`Welcome`].
+    /// Adds a machine, in place of any other at its address. Returns a [`JoinResponse`].
     Join {
         /// The proof.
         ticket: Ticket,
@@ -337,7 +337,7 @@ pub struct IssuedToken {
 
 /// The response to a machine that has joined.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Welcome {
+pub struct JoinResponse {
     /// The machine's first grant.
     pub grant: Grant,
     /// The keys and the roster, if the machine is a server.

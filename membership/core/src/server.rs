@@ -88,6 +88,8 @@ pub enum Effect {
     ProbeZooKeepers(Vec<Ipv4Addr>),
     /// Restart this machine's ZooKeeper, and report [`Input::ZooKeeperRestarted`].
     RestartZooKeeper,
+    /// Stop this machine's master, scheduler and ZooKeeper for good, since other servers have taken their place.
+    StepDown,
 }
 
 /// The state that readers see.
@@ -329,7 +331,12 @@ impl Server {
                 self.updater.begin(&update);
                 effects.push(Effect::Apply(update.into()));
             }
-            Err(error) => self.end_update(Err(error.to_string()), env),
+            Err(error) => {
+                if self.replica.cluster().has_revoked(self.updater.machine()) {
+                    effects.push(Effect::StepDown);
+                }
+                self.end_update(Err(error.to_string()), env);
+            }
         }
     }
 

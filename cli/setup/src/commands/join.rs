@@ -16,7 +16,7 @@ use crate::api::{CallError, Servers};
 use crate::cluster::Cluster;
 use crate::config::WORK_DIR;
 use crate::machine::Machine;
-use crate::protocol::{Call, Grant, PublicKey, Welcome};
+use crate::protocol::{Call, Grant, JoinResponse, PublicKey};
 use crate::services::{Service, has_systemd, program, run, systemctl};
 use crate::token::{Token, TokenKind, fingerprint};
 use crate::{Result, checks, config, files, list, now, store};
@@ -220,13 +220,13 @@ impl Join {
     /// Checks a machine that needs a new identity in the cluster.
     async fn check_new(&self, token: &Token, former: Option<&Machine>) -> Result<Checked> {
         let address = own_address(token)?;
-        let (servers, greeting) = Servers::of_token(token).await?;
-        checks::clock(Some(greeting.time)).map_err(not_ready)?;
+        let (servers, info) = Servers::of_token(token).await?;
+        checks::clock(Some(info.time)).map_err(not_ready)?;
         let (mut machine, member) = Machine::new(
             address,
             token.servers.clone(),
-            greeting.authority,
-            greeting.defaults,
+            info.authority,
+            info.defaults,
         )?;
         if machine.is_server() && token.ticket.kind == TokenKind::Agent {
             return Err(
@@ -300,7 +300,7 @@ async fn enrol(
         secret: machine.secret.clone(),
         key,
     };
-    let Welcome { grant, cluster } = servers.call(&call).await?;
+    let JoinResponse { grant, cluster } = servers.call(&call).await?;
     machine.servers.clone_from(&grant.servers);
     cluster.iter().try_for_each(follow::set_former_data_aside)?;
     cluster.as_ref().map(store::save_cluster).transpose()?;

@@ -130,7 +130,7 @@ impl Login {
         if let Some(address) = via.as_ref().filter(|it| !it.is_empty()) {
             gateway::select(gateway::parse(address)?);
         }
-        let (servers, greeting) = Servers::of_token(&token).await.map_err(|error| {
+        let (servers, info) = Servers::of_token(&token).await.map_err(|error| {
             let is_outside = error.is::<CallError>() && self.via.is_none();
             let advice = if is_outside {
                 "\nFrom outside the cluster's network, add --via with a server's public address."
@@ -161,11 +161,11 @@ impl Login {
             secret,
             servers,
             ..
-        } = password.or_else(|error| checks::clock(Some(greeting.time)).and(Err(error.into())))?;
+        } = password.or_else(|error| checks::clock(Some(info.time)).and(Err(error.into())))?;
         let name = remember(
             self.name.as_deref(),
             &servers,
-            &greeting.authority,
+            &info.authority,
             &principal,
             &secret,
         )?;
@@ -203,8 +203,8 @@ async fn change_servers(
     if !via.is_empty() {
         gateway::select(gateway::parse(&via)?);
     }
-    let greeted = Servers::new(&cluster.authority, servers)?.greet().await;
-    greeted.map_err(|error| {
+    let answered = Servers::new(&cluster.authority, servers)?.info().await;
+    answered.map_err(|error| {
         format!("No server of {name} is there, so nothing was changed. If its gateway has moved, add --via. {error}")
     })?;
     cluster.servers = servers.to_vec();
@@ -220,10 +220,10 @@ async fn change_gateway(settings: &mut Settings, via: &str) -> Result<()> {
     let (name, cluster) = current.ok_or("You have no current cluster. Add a token, or --use.")?;
     if !via.is_empty() {
         gateway::select(gateway::parse(via)?);
-        let greeted = Servers::new(&cluster.authority, &cluster.servers)?
-            .greet()
+        let answered = Servers::new(&cluster.authority, &cluster.servers)?
+            .info()
             .await;
-        greeted.map_err(|error| {
+        answered.map_err(|error| {
             format!("{via} is no gateway of {name}, so nothing was changed. {error}")
         })?;
     }

@@ -149,7 +149,7 @@ impl<'a> Handler<'a> {
                 receipt,
             } => {
                 self.readmit(&machine, receipt);
-                self.refresh(&machine, report, renews.then_some(now))
+                self.refresh(&machine, peer, report, renews.then_some(now))
             }
             Call::Leave { machine } => self.leave(&machine, now),
             Call::LogIn { ticket } => self.log_in(&ticket, peer, now),

@@ -7,7 +7,7 @@ use super::attempts::{MAX_ATTEMPTS, PERIOD};
 use super::*;
 use crate::authority::{Authority, DAY, new_key};
 use crate::people::{Rank, TeamAccess};
-use crate::protocol::{Grant, MachineProof, Password, Request, Welcome};
+use crate::protocol::{Grant, JoinResponse, MachineProof, Password, Request};
 use crate::roster::Roster;
 use crate::secret::Secret;
 use crate::token::{Ticket, TokenKind};
@@ -32,6 +32,8 @@ struct Site {
     cut_off: Vec<u8>,
     /// Whether writes to other servers get lost.
     loses_writes: bool,
+    /// The indexes of the servers that have stopped their other daemons.
+    stepped_down: Vec<usize>,
     now: Duration,
 }
 
@@ -50,6 +52,7 @@ impl Site {
             asked: 0,
             cut_off: Vec::new(),
             loses_writes: false,
+            stepped_down: Vec::new(),
             now: START,
         }
     }
@@ -67,16 +70,16 @@ impl Site {
 
     /// Lets a new machine join as a server.
     fn start_server(&mut self, ticket: &Ticket, number: u8) -> Result<(), String> {
-        let (proof, welcome) = self.join_as(ticket, number, number)?;
+        let (proof, response) = self.join_as(ticket, number, number)?;
         let (mut machine, _) = Machine::new(
             host(number),
-            welcome.grant.servers,
+            response.grant.servers,
             String::new(),
             [].into(),
         )
         .unwrap();
         machine.secret = proof.secret;
-        let server = Server::new(machine, welcome.cluster.unwrap());
+        let server = Server::new(machine, response.cluster.unwrap());
         match self.servers.get_mut(usize::from(number) - 1) {
             Some(former) => *former = server,
             None => self.servers.push(server),
@@ -116,6 +119,7 @@ impl Site {
             for effect in effects {
                 match effect {
                     Effect::Respond(_, result) => response = Some(result),
+                    Effect::StepDown => self.stepped_down.push(index),
                     Effect::Apply(_) => inputs.push_back(Input::Applied(Ok(()))),
                     Effect::Gossip(round, addresses, gossip) => {
                         for to in addresses {
@@ -166,7 +170,7 @@ impl Site {
         ticket: &Ticket,
         from: u8,
         claimed: u8,
-    ) -> Result<(MachineProof, Welcome), String> {
+    ) -> Result<(MachineProof, JoinResponse), String> {
         let (address, secret, key) = (host(claimed), Secret::random(), new_key().unwrap().1);
         let proof = MachineProof {
             address,

@@ -9,7 +9,7 @@ use tracing::info;
 
 use super::{Consistency, Handler, Refusal, json, refuse};
 use crate::authority::Member;
-use crate::protocol::{MachineProof, Receipt, Report, Welcome};
+use crate::protocol::{JoinResponse, MachineProof, Receipt, Report};
 use crate::roster::Roster;
 use crate::token::{Ticket, TokenKind};
 use crate::{date, list};
@@ -117,7 +117,7 @@ impl Handler<'_> {
             cluster.is_catching_up |= is_replacement;
             cluster
         };
-        Ok(json(Welcome {
+        Ok(json(JoinResponse {
             grant: self.cluster().grant(&member, address, Some(now))?,
             cluster: (member.role == CertificateRole::Server).then(copy),
         }))
@@ -170,6 +170,7 @@ impl Handler<'_> {
     pub(super) fn refresh(
         &mut self,
         proof: &MachineProof,
+        peer: IpAddr,
         report: Option<Report>,
         certified_at: Option<Duration>,
     ) -> Result<Value, Refusal> {
@@ -182,7 +183,10 @@ impl Handler<'_> {
             applied: Some(grant.receipt.revision),
             ..Report::default()
         });
-        self.reports.receive(proof.address, report);
+        // A copy of the machine's disk has the same proof, and would hide that the original is silent.
+        if peer == proof.address {
+            self.reports.receive(proof.address, report);
+        }
         Ok(json(grant))
     }
 
@@ -202,7 +206,7 @@ impl Handler<'_> {
             return refuse(
                 400,
                 format!(
-                    "{address} is a server, and their list is fixed. To replace it, run `mesos join` on a new machine with this address."
+                    "{address} is a server, and their list is fixed until a restore. To replace it, run `mesos join` on a new machine with this address. For other servers, see `mesos init --help`."
                 ),
             );
         }

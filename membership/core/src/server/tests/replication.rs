@@ -35,7 +35,7 @@ impl Site {
         };
         let (machine, receipt) = (machine.clone(), receipt.clone());
         self.call(
-            9,
+            4,
             Call::Refresh {
                 machine,
                 renews: false,
@@ -197,4 +197,31 @@ fn each_server_tells_which_machines_lack_a_change() {
             matches!(*server.snapshot().lagging, [(address, MachineState::Silent(50..))] if address == host(4))
         );
     }
+}
+
+#[test]
+fn a_copy_of_a_disk_does_not_report_for_its_original() {
+    let mut site = Site::complete();
+    let (machine, _) = site.join_as(&site.ticket(TokenKind::Agent), 4, 4).unwrap();
+    for _ in 0..6 {
+        site.call::<Grant>(5, Call::refresh(machine.clone(), false))
+            .unwrap();
+        site.tick();
+    }
+    assert!(matches!(site.state_of(4), MachineState::Silent(_)));
+}
+
+#[test]
+fn former_servers_step_down_when_they_hear_of_a_restore() {
+    let mut site = Site::complete();
+    let mut cluster = Cluster::clone(site.servers[0].replica.cluster());
+    let (machine, member) = Machine::new(host(1), vec![host(1)], String::new(), [].into()).unwrap();
+    cluster
+        .restore(&[host(1)], host(1), member, site.now)
+        .unwrap();
+    site.servers[0] = Server::new(machine, cluster);
+    site.tick();
+    site.stepped_down.clear();
+    site.tick();
+    assert_eq!(site.stepped_down, [1, 2]);
 }

@@ -12,7 +12,7 @@ use membership::authority::validity;
 use membership::cluster::Cluster;
 use membership::host::{Host, Work};
 use membership::machine::Machine;
-use membership::protocol::{Call, Grant, PORT, Request, Welcome};
+use membership::protocol::{Call, Grant, JoinResponse, PORT, Request};
 use membership::token::{Token, TokenKind};
 use membership::update::{LocalState, Update};
 use membership::{agent, server};
@@ -21,7 +21,7 @@ use simulator::parts::EPOCH;
 use tokio::time::sleep;
 
 use super::operator::Admin;
-use super::truth::{Bug, Shared, Truth};
+use super::truth::{Bug, CONVERGES, Shared, Truth};
 
 /// Time for a write or a probe.
 const DISK_DELAY: Duration = Duration::from_millis(100);
@@ -132,7 +132,7 @@ impl FakeHost {
 
     /// Makes one attempt to join at one server.
     async fn join(&self, server: &Servers, admin: &Admin) -> Option<()> {
-        let (address, greeting) = (self.address, server.greet().await.ok()?);
+        let (address, info) = (self.address, server.info().await.ok()?);
         let (addresses, now) = {
             let truth = self.truth.lock();
             (
@@ -140,7 +140,7 @@ impl FakeHost {
                 truth.machines[&address].wall_time(truth.now),
             )
         };
-        if now.abs_diff(Duration::from_secs(greeting.time)) > MAX_CLOCK_DIFFERENCE {
+        if now.abs_diff(Duration::from_secs(info.time)) > MAX_CLOCK_DIFFERENCE {
             return None;
         }
         let ticket = if addresses.contains(&address) {
@@ -159,9 +159,9 @@ impl FakeHost {
             self.truth.lock().group_ticket.clone()?
         };
         let (machine, member) =
-            Machine::new(address, addresses, greeting.authority, greeting.defaults).unwrap();
+            Machine::new(address, addresses, info.authority, info.defaults).unwrap();
         let (secret, key) = (machine.secret.clone(), member.key);
-        let welcome: Welcome = server
+        let response: JoinResponse = server
             .call(&Call::Join {
                 ticket,
                 address,
@@ -171,9 +171,9 @@ impl FakeHost {
             .await
             .ok()?;
         let mut truth = self.truth.lock();
-        write(&mut truth, address, welcome.grant);
+        write(&mut truth, address, response.grant);
         let own = truth.at(address);
-        (own.machine, own.cluster) = (Some(machine), welcome.cluster.map(Arc::new));
+        (own.machine, own.cluster) = (Some(machine), response.cluster.map(Arc::new));
         own.zookeeper.off_since = None;
         Some(())
     }
@@ -213,6 +213,14 @@ impl Host for FakeHost {
         let own = truth.at(self.address);
         (own.zookeeper.starts_until, own.zookeeper.restart_marker) = (end, None);
         own.zookeeper.certificate = own.certificate.clone();
+        Box::pin(ready(Ok(())))
+    }
+
+    fn step_down(&self) -> Work {
+        let address = self.address;
+        self.truth.lock().check(CONVERGES, false, || {
+            format!("the living server {address} is revoked")
+        });
         Box::pin(ready(Ok(())))
     }
 
