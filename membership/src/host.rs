@@ -32,8 +32,13 @@ pub trait Host: Send {
     /// Stops the master, the scheduler and ZooKeeper, also for the next boot. It can be repeated.
     fn step_down(&self) -> Work;
 
-    /// Returns whether the ZooKeeper of a server is part of its ensemble.
-    fn zookeeper_serves(&self, server: Ipv4Addr) -> LocalBoxFuture<'static, bool>;
+    /// Returns whether the ZooKeeper of a server is part of its ensemble. One whose certificate has expired can't be asked,
+    /// but still votes, so an open port counts.
+    fn zookeeper_serves(
+        &self,
+        server: Ipv4Addr,
+        has_expired: bool,
+    ) -> LocalBoxFuture<'static, bool>;
 
     /// Returns whether a port accepts connections.
     fn accepts(&self, address: Ipv4Addr, port: u16) -> LocalBoxFuture<'static, bool>;

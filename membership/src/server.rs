@@ -400,12 +400,16 @@ impl BatchActor for Membership {
                 });
             }
             Effect::ProbeZooKeepers(servers) => {
-                let probes = join_all(servers.iter().map(|it| self.host.zookeeper_serves(*it)));
+                let probes = join_all(
+                    servers
+                        .iter()
+                        .map(|it| self.host.zookeeper_serves(it.0, it.1)),
+                );
                 context.run(probes, |actor, results, context| {
                     let serving = servers
                         .into_iter()
                         .zip(results)
-                        .filter_map(|(it, serves)| serves.then_some(it));
+                        .filter_map(|(it, serves)| serves.then_some(it.0));
                     actor.feed(Input::ZooKeepersProbed(serving.collect()), context);
                 });
             }

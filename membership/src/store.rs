@@ -56,7 +56,7 @@ pub(crate) fn load_receipt() -> Result<Receipt> {
 }
 
 pub(crate) fn receipt_file(receipt: &Receipt) -> File {
-    let content = json!({"version": RECEIPT_VERSION, "revision": receipt.revision, "admission": receipt.admission});
+    let content = json!({"version": RECEIPT_VERSION, "revision": receipt.revision, "restore": receipt.restore, "admission": receipt.admission});
     File::secret(RECEIPT_FILE, format!("{content:#}"))
 }
 

@@ -122,23 +122,28 @@ impl Host for System {
         })
     }
 
-    fn zookeeper_serves(&self, server: Ipv4Addr) -> LocalBoxFuture<'static, bool> {
+    fn zookeeper_serves(
+        &self,
+        server: Ipv4Addr,
+        has_expired: bool,
+    ) -> LocalBoxFuture<'static, bool> {
+        if has_expired {
+            return self.accepts(server, CLIENT_PORT);
+        }
         let node = self.node.clone();
-        let lacks_majority = async move {
-            // With an expired certificate it tells nothing, but still votes.
-            let Ok(mut socket) = node.connect((server, CLIENT_PORT).into(), None).await else {
-                return false;
-            };
+        let has_role = async move {
+            let mut socket = node
+                .connect((server, CLIENT_PORT).into(), None)
+                .await
+                .ok()?;
+            socket.write_all(b"srvr").await.ok()?;
+            socket.flush().await.ok()?;
             let mut text = Vec::new();
-            if socket.write_all(b"srvr").await.is_ok() && socket.flush().await.is_ok() {
-                let _ = socket.take(MAX_STATE_BYTES).read_to_end(&mut text).await;
-            }
-            String::from_utf8_lossy(&text).contains("not currently serving")
+            // ZooKeeper may reset the connection after its response.
+            let _ = socket.take(MAX_STATE_BYTES).read_to_end(&mut text).await;
+            Some(String::from_utf8_lossy(&text).contains("Mode: "))
         };
-        Box::pin(async move {
-            accepts(server, CLIENT_PORT).await
-                && timeout(STATE_TIMEOUT, lacks_majority).await == Ok(false)
-        })
+        Box::pin(async { timeout(STATE_TIMEOUT, has_role).await == Ok(Some(true)) })
     }
 
     fn accepts(&self, address: Ipv4Addr, port: u16) -> LocalBoxFuture<'static, bool> {

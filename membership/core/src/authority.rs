@@ -267,7 +267,8 @@ impl Authority {
 
     /// Signs a machine's entry of the roster.
     pub(crate) fn admit(&self, address: Ipv4Addr, entry: Entry<Option<Member>>) -> Admission {
-        let text = serde_json::to_string(&entry).unwrap_or_default();
+        // A restore replaces this certificate. The restored roster may lack the removal of an admitted machine.
+        let text = serde_json::to_string(&(&entry, &self.servers_certificate)).unwrap_or_default();
         let signature = self.seed.derive(&format!("machine {address} {text}"));
         Admission { entry, signature }
     }

@@ -114,6 +114,7 @@ impl Cluster {
             refresh_seconds: Some(self.refresh_seconds()),
             receipt: Receipt {
                 revision: roster.revision,
+                restore: roster.servers.revision,
                 admission: (roster.machines.get(&address))
                     .map(|it| self.authority.admit(address, it.clone())),
             },

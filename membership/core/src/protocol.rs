@@ -280,6 +280,9 @@ pub struct Grant {
 pub struct Receipt {
     /// The revision of the roster. A server with a lower one might bring a removed login back.
     pub revision: u64,
+    /// The revision of the latest restore, or 0. A server with a lower one belongs to the former cluster.
+    #[serde(default)]
+    pub restore: u64,
     /// The machine's entry, in case the only server that has stored it is lost.
     pub admission: Option<Admission>,
 }

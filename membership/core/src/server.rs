@@ -52,6 +52,14 @@ pub struct RoundId {
     is_read: bool,
 }
 
+impl RoundId {
+    /// Marks a request outside of any round.
+    const NONE: Self = Self {
+        number: 0,
+        is_read: false,
+    };
+}
+
 /// An event for a [`Server`].
 #[derive(Debug)]
 pub enum Input {
@@ -84,8 +92,9 @@ pub enum Effect {
     SetTimer(RoundId, Duration),
     /// Write the machine's files, and report [`Input::Applied`].
     Apply(Box<Update>),
-    /// Ask the ZooKeepers of these servers, and report [`Input::ZooKeepersProbed`].
-    ProbeZooKeepers(Vec<Ipv4Addr>),
+    /// Ask the ZooKeepers of these servers, each with whether its certificate has expired, and report
+    /// [`Input::ZooKeepersProbed`].
+    ProbeZooKeepers(Vec<(Ipv4Addr, bool)>),
     /// Restart this machine's ZooKeeper, and report [`Input::ZooKeeperRestarted`].
     RestartZooKeeper,
     /// Stop this machine's master, scheduler and ZooKeeper for good, since other servers have taken their place.
@@ -186,7 +195,7 @@ impl Server {
                 }
             }
             Input::GossipEnded(round, server, response) => {
-                self.gossip_ended(round, server, response.map(|it| *it), env)
+                self.gossip_ended(round, server, response.map(|it| *it), env, effects)
             }
             Input::TimerFired(round) => self.rounds.time_out(round),
             Input::Applied(result) => self.end_update(result, env),
@@ -302,10 +311,23 @@ impl Server {
         server: Ipv4Addr,
         response: Option<GossipResponse>,
         env: &Env<'_>,
+        effects: &mut Vec<Effect>,
     ) {
         self.peers
             .end_request(server, round.number, round.is_read, response.as_ref());
-        self.rounds.count_response(round, response.as_ref());
+        // A server from before a restore has no vote. It steps down once it has this roster.
+        let theirs = response.as_ref().and_then(|it| it.roster.as_ref());
+        let is_replaced =
+            theirs.is_some_and(|it| it.servers.revision < self.replica.roster().servers.revision);
+        if is_replaced {
+            let gossip = Gossip {
+                change: self.replica.roster().clone(),
+                ..self.replica.empty_gossip()
+            };
+            effects.push(Effect::Gossip(RoundId::NONE, vec![server], gossip.into()));
+        }
+        self.rounds
+            .count_response(round, response.as_ref().filter(|_| !is_replaced));
         if let Some(response) = response {
             self.replica
                 .merge_remote(response.roster.unwrap_or_default(), wall_time(env));

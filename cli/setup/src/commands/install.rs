@@ -60,7 +60,7 @@ impl Options {
             // It will get the administrator's login.
             Settings::load().map_err(|it| format!("{it}. Repair or remove that file."))?;
         }
-        machine.runs_agent = !self.no_agent;
+        machine.runs_agent &= !self.no_agent;
         if machine.runs_agent {
             checks::isolation()?;
         }
@@ -70,7 +70,7 @@ impl Options {
     }
 
     /// Checks the flags that [`Self::apply`] carries out.
-    fn check_settings(&self, machine: &Machine) -> Result<()> {
+    pub(super) fn check_settings(&self, machine: &Machine) -> Result<()> {
         if let Some(file) = attributes::file(&self.attributes) {
             if !machine.runs_agent {
                 return Err("--attributes has no use on a server without an agent.".into());

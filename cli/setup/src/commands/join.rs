@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 
 use super::install::{self, Options};
 use super::origin::{self, Origin};
-use super::{follow, ports, read_token, say};
+use super::{follow, ports, read_token, restore, say};
 use crate::api::{CallError, Servers};
 use crate::cluster::Cluster;
 use crate::config::WORK_DIR;
@@ -25,7 +25,7 @@ use membership::is_due;
 /// Time between two attempts with `--wait`. A server takes 20 calls with a token in a minute from each address.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
 
-/// What `mesos leave` does, for refusals that advise it.
+/// The effects of `mesos leave`, for refusals that advise it.
 const COST_OF_LEAVING: &str =
     "That ends its tasks, and takes its volumes away from their services.";
 
@@ -186,6 +186,7 @@ impl Join {
         self.options.check_unchanged(machine)?;
         let mut machine = machine.clone();
         if machine.is_server() {
+            restore::check_not_interrupted()?;
             let cluster = store::load_cluster()?;
             let grant = cluster.grant_to(&machine, is_due().then(now))?;
             return Ok(Some(Joined {
@@ -235,6 +236,7 @@ impl Join {
         }
         self.check_origin(former).await?;
         machine.name = former.and_then(|it| it.name.clone());
+        machine.runs_agent = !machine.is_server() || former.is_none_or(|it| it.runs_agent);
         self.options.equip(&mut machine)?;
         if former.is_none() {
             checks::nothing_foreign(&machine)?;
@@ -307,6 +309,7 @@ async fn enrol(
     // A former certificate is for another key.
     files::remove(&config::kept("certificate.pem"))?;
     store::save_machine(&machine)?;
+    restore::forget()?;
     Ok(Joined {
         machine,
         grant,
@@ -333,7 +336,7 @@ async fn retire(former: &Machine, address: Ipv4Addr, servers: &Servers) -> Resul
     let known = servers
         .call::<Grant>(&Call::refresh(former.proof(), false))
         .await;
-    // It has joined after the backup from which the servers were restored. Its tasks still count.
+    // The agent joined after the backup, so the restored servers don't know it. It keeps its tasks.
     if former.address == address && matches!(known, Err(CallError::Refused { status: 404, .. })) {
         return Ok(());
     }

@@ -62,12 +62,16 @@ impl Leave {
             })
             .await
         {
-            Err(CallError::Unreachable(_)) if !machine.is_server() => say(&format!(
-                "No server answers, so the cluster still lists this machine. Run `mesos machines remove {}` there.",
+            // These refusals mean that it was removed before.
+            Ok(())
+            | Err(CallError::Refused {
+                status: 404 | 410, ..
+            }) => {}
+            Err(_) if machine.is_server() => {}
+            Err(error) => say(&format!(
+                "{error}\nSo the cluster still lists this machine. Run `mesos machines remove {}` there.",
                 machine.address
             )),
-            // A refusal means that it was removed before.
-            _ => {}
         }
         remove_files(&machine)?;
         say(&format!(

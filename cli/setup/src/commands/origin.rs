@@ -9,19 +9,15 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::install::agent_metric;
-use super::ports::{Probe, probe};
 use crate::api::Servers;
 use crate::config::{self, WORK_DIR};
 use crate::files::File;
 use crate::machine::Machine;
-use crate::services::AGENT_PORT;
 use crate::{Result, checks, store};
 
 /// Version of [`Hardware`].
 const VERSION: u32 = 1;
 const HARDWARE_FILE: &str = "hardware.json";
-/// The first port of tasks. A firewall that keeps agents from each other's daemons leaves it open.
-const TASK_PORT: u16 = 31000;
 
 /// The relation of this machine to the one whose files it has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,28 +37,6 @@ struct Hardware {
     mac_address: Option<[u8; 6]>,
 }
 
-/// The facts about a machine that lacks its recorded address.
-#[derive(Debug, Clone, Copy)]
-struct Evidence {
-    /// Whether the agent at that address takes a password that follows from this machine's secret.
-    has_same_key: bool,
-    /// Whether any host answers at that address.
-    is_address_used: bool,
-    /// Whether this machine has the recorded MAC address. `None` if there is no record.
-    has_same_interface: Option<bool>,
-}
-
-impl Evidence {
-    const fn origin(self) -> Origin {
-        match (self.has_same_key, self.has_same_interface) {
-            (true, _) => Origin::Copy,
-            (false, Some(true)) => Origin::Original,
-            (false, None) if !self.is_address_used => Origin::Original,
-            (false, _) => Origin::Doubtful,
-        }
-    }
-}
-
 /// Returns whether this machine has an address.
 pub(super) fn has_address(address: Ipv4Addr) -> bool {
     checks::own_server(&[address]).is_ok()
@@ -74,19 +48,24 @@ pub(super) async fn find(machine: &Machine) -> Result<Origin> {
         return Ok(Origin::Original);
     }
     let servers = Servers::new(&machine.authority, &machine.servers)?;
-    let (metric, agent, task) = tokio::join!(
-        agent_metric(machine, servers.node(), "slave/registered"),
-        probe(machine.address, AGENT_PORT),
-        probe(machine.address, TASK_PORT),
-    );
+    // Only the original takes a password that follows from this machine's secret.
+    if agent_metric(machine, servers.node(), "slave/registered")
+        .await
+        .is_some()
+    {
+        return Ok(Origin::Copy);
+    }
+    // A machine that has joined with an earlier release has no record.
     let recorded = store::read::<Hardware>(&config::kept(HARDWARE_FILE), VERSION)?;
     let own = mac_addresses(None)?;
-    let evidence = Evidence {
-        has_same_key: metric.is_some(),
-        is_address_used: [agent, task] != [Probe::Silent; 2],
-        has_same_interface: recorded.and_then(|it| Some(own.contains(&it.mac_address?))),
-    };
-    Ok(evidence.origin())
+    let has_same_interface = recorded
+        .and_then(|it| it.mac_address)
+        .is_some_and(|it| own.contains(&it));
+    Ok(if has_same_interface {
+        Origin::Original
+    } else {
+        Origin::Doubtful
+    })
 }
 
 /// Records the interface that has the machine's address.
@@ -116,31 +95,4 @@ fn mac_addresses(with: Option<Ipv4Addr>) -> Result<Vec<[u8; 6]>> {
 /// Returns the file by which `mesos leave` marks the volumes of a copy, so that they don't join with it later.
 pub(super) fn copy_marker() -> PathBuf {
     Path::new(WORK_DIR).join("copied")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_the_same_interface_or_a_silent_address_shows_a_move() {
-        for (has_same_key, is_address_used, has_same_interface, origin) in [
-            (true, true, Some(true), Origin::Copy),
-            (true, true, None, Origin::Copy),
-            // Another machine has got the former address.
-            (false, true, Some(true), Origin::Original),
-            // The original is off.
-            (false, false, Some(false), Origin::Doubtful),
-            // The machine has joined with an earlier release.
-            (false, false, None, Origin::Original),
-            (false, true, None, Origin::Doubtful),
-        ] {
-            let evidence = Evidence {
-                has_same_key,
-                is_address_used,
-                has_same_interface,
-            };
-            assert_eq!(evidence.origin(), origin, "{evidence:?}");
-        }
-    }
 }

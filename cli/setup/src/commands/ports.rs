@@ -19,7 +19,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The result of an attempt to connect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Probe {
+enum Probe {
     Open,
     /// Nothing listens, or a firewall rejects the connection.
     Refused,
@@ -49,7 +49,7 @@ pub(super) struct Findings {
 }
 
 /// Tries to connect to a port.
-pub(super) async fn probe(address: Ipv4Addr, port: u16) -> Probe {
+async fn probe(address: Ipv4Addr, port: u16) -> Probe {
     match tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect((address, port))).await {
         Ok(Ok(_)) => Probe::Open,
         Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => Probe::Refused,

@@ -25,7 +25,7 @@ use super::{backup, follow, say};
 use crate::authority::Member;
 use crate::cluster::Cluster;
 use crate::config::{self, SCHEDULER_DIR};
-use crate::files::File;
+use crate::files::{self, File};
 use crate::machine::Machine;
 use crate::services::{AGENT_PORT, Service, has_systemd, systemctl};
 use crate::{Result, checks, list, now, protocol, store};
@@ -38,7 +38,7 @@ const VERSION: u32 = 1;
 pub(super) const LEAVE_SERVER: &str = "`mesos leave --force` frees this machine, but kills its tasks and deletes its \
     copy of the cluster's keys. Run `mesos backup` first.";
 
-/// What the operator asks for.
+/// The operator's request.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Restore {
     pub(super) backup: PathBuf,
@@ -87,6 +87,11 @@ pub(super) fn check_not_interrupted() -> Result<()> {
     }
 }
 
+/// Forgets the last restore, since the machine joins a cluster that runs.
+pub(super) fn forget() -> Result<()> {
+    files::remove(&config::kept(RECORD_FILE))
+}
+
 /// Turns a single server into the first of several, by a backup and its restore.
 pub(super) async fn grow(
     server: Machine,
@@ -99,7 +104,7 @@ pub(super) async fn grow(
     if let Some(agent) = servers.iter().find(is_agent) {
         return Err(agent_as_server(*agent).into());
     }
-    let (next, _) = place(Some(&server), &cluster, servers, options)?;
+    let (next, _) = plan_first_server(Some(&server), &cluster, servers, options)?;
     check_others_are_stopped(&next, &cluster).await?;
     if options.dry_run {
         return Ok((next, cluster));
@@ -155,7 +160,8 @@ impl Restore {
         if self.is_rehearsal {
             cluster = cluster.into_rehearsal(now())?;
         }
-        let (mut machine, member) = place(present.as_ref(), &cluster, &self.servers, options)?;
+        let (mut machine, member) =
+            plan_first_server(present.as_ref(), &cluster, &self.servers, options)?;
         if !self.is_rehearsal {
             check_others_are_stopped(&machine, &cluster).await?;
         }
@@ -329,7 +335,7 @@ fn keep_later_changes(cluster: &mut Cluster) {
 }
 
 /// Returns this machine as the first of `servers`, with its entry for the roster, and checks that it can be that.
-fn place(
+fn plan_first_server(
     present: Option<&Machine>,
     cluster: &Cluster,
     servers: &[Ipv4Addr],
@@ -347,6 +353,7 @@ fn place(
     if options.no_agent && present.runs_agent {
         return Err("This server has an agent already. `mesos drain` empties it.".into());
     }
+    options.check_settings(present)?;
     let mut next = present.clone();
     (next.address, next.servers, next.authority) = (address, machine.servers, machine.authority);
     match cluster

@@ -42,7 +42,7 @@ pub(super) fn json(value: impl Serialize) -> Value {
     serde_json::to_value(value).unwrap_or_default()
 }
 
-/// The part that the other servers have in a call.
+/// The agreement that a call needs from the other servers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Consistency {
     /// None: this server's copy suffices.
@@ -84,7 +84,7 @@ impl<'a> Handler<'a> {
         }
     }
 
-    /// Returns what a call needs. Refuses one without a proof, so that strangers cause no work on other servers.
+    /// Returns the consistency of a call. Refuses one without a proof, so that strangers cause no work on other servers.
     pub(super) fn consistency(&self, call: &Call) -> Result<Consistency, Refusal> {
         Ok(match call {
             Call::Check { ticket, .. } | Call::Join { ticket, .. } | Call::LogIn { ticket } => {

@@ -98,8 +98,7 @@ impl Peers {
             .any(|it| (1..format).contains(&it.format))
     }
 
-    /// Returns whether this server has merged so many rosters that one of them has each change for which its
-    /// predecessor has voted.
+    /// Returns whether this server has merged enough rosters to have each change that the replaced one had confirmed.
     pub(super) fn has_merged_enough(&self, roster: &Roster) -> bool {
         let others = roster.joined_servers().filter(|it| *it != self.own_address);
         let needed = others.count().min(roster.majority());

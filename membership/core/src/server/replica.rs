@@ -7,6 +7,7 @@ use model::host_secret::hash;
 
 use super::calls::tokens::has_expired;
 use crate::cluster::Cluster;
+use crate::protocol::Gossip;
 use crate::roster::Roster;
 
 /// The stored state, which notes when it must be written again.
@@ -47,6 +48,17 @@ impl Replica {
         let roster = &self.cluster.roster;
         self.digest
             .get_or_insert_with(|| hash(&serde_json::to_string(roster).unwrap_or_default()))
+    }
+
+    /// Returns a request to another server that neither sends nor asks for anything.
+    pub(super) fn empty_gossip(&self) -> Gossip {
+        Gossip {
+            secret: self.cluster.authority.servers_secret(),
+            change: Roster::default(),
+            digest: None,
+            revision: None,
+            wants_reports: false,
+        }
     }
 
     pub(super) fn take_write(&mut self) -> Option<Arc<Cluster>> {

@@ -38,7 +38,7 @@ pub(super) struct Reports {
     now: Duration,
     /// Time after which a machine counts as silent or behind.
     timeout: Duration,
-    /// Whether some machines may report to a server that passes nothing on.
+    /// Whether a server of an earlier release runs, which forwards no reports.
     is_incomplete: bool,
 }
 
@@ -136,7 +136,7 @@ impl Reports {
             .behind_since
             .is_some_and(|(since, _)| self.age(since) > self.timeout)
         {
-            MachineState::Behind("it doesn't get the latest changes from most servers".to_owned())
+            MachineState::Behind("its servers have not sent it the latest roster".to_owned())
         } else {
             MachineState::Pending
         }

@@ -183,11 +183,10 @@ impl Rounds {
             )
         };
         let gossip = Gossip {
-            secret: parts.replica.cluster().authority.servers_secret(),
-            change: Roster::default(),
             digest: Some(parts.replica.digest().to_owned()),
             revision,
             wants_reports: std::mem::take(&mut self.is_read_requested) || calls.iter().any(is_list),
+            ..parts.replica.empty_gossip()
         };
         self.begin(Stage::Read(calls), gossip, parts, effects);
     }
@@ -288,15 +287,13 @@ impl Rounds {
             }
         }
         if !responses.is_empty() {
-            // A server that gets a revision must also get all before it.
+            // Sends the whole roster, because a revision implies all earlier changes.
             let roster = parts.replica.roster();
             let is_whole = written.is_some() && roster.format() == FORMAT;
             let gossip = Gossip {
-                secret: parts.replica.cluster().authority.servers_secret(),
                 change: if is_whole { roster.clone() } else { changes },
-                digest: None,
                 revision: written,
-                wants_reports: false,
+                ..parts.replica.empty_gossip()
             };
             self.begin(Stage::Write(responses), gossip, parts, effects);
         }

@@ -69,7 +69,10 @@ impl ZooKeeperRestart {
                     self.pause(env);
                 } else if heard.len() + 1 == roster.servers().len() || env.now >= deadline {
                     effects.push(Effect::ProbeZooKeepers(
-                        heard.iter().map(|it| it.0).collect(),
+                        heard
+                            .iter()
+                            .map(|(address, it)| (*address, it.has_expired_zookeeper))
+                            .collect(),
                     ));
                     *self = Self::Probing { round };
                 }
@@ -96,10 +99,10 @@ impl ZooKeeperRestart {
             .heard_since(round)
             .filter(|(_, it)| it.has_expired_zookeeper)
             .count();
-        let is_useless = has_expired(local, env)
+        let majority_has_expired = has_expired(local, env)
             && expired == peers.heard_since(round).count()
             && expired + 1 >= roster.majority();
-        if serving.len() >= roster.majority() || is_useless {
+        if serving.len() >= roster.majority() || majority_has_expired {
             info!("restarting ZooKeeper for its new certificate");
             effects.push(Effect::RestartZooKeeper);
             *self = Self::Restarting;

@@ -72,7 +72,7 @@ impl Handler<'_> {
         let is_locked_out = match role {
             CertificateRole::Server => ticket.issued < former.seconds(),
             // A stolen machine may still have its token. One that has left by itself is no danger.
-            _ => !self.is_for_scaling_group(ticket) && self.is_older(ticket, former),
+            _ => !self.is_for_scaling_group(ticket) && self.predates(ticket, former),
         };
         if former.value.is_none() && is_locked_out {
             let (time, kind) = (date(former.seconds()), role.name());
@@ -128,11 +128,17 @@ impl Handler<'_> {
         proof: &MachineProof,
         receipt: &Receipt,
     ) -> Result<Consistency, Refusal> {
+        if receipt.restore > self.roster().servers.revision {
+            return refuse(
+                503,
+                "A restore has replaced this server. Run `mesos join` on it, with a token of the new servers.",
+            );
+        }
         let is_unknown = self.is_unknown(proof, receipt);
         if !is_unknown {
             self.member(proof)?;
         }
-        // Either this server is behind, or a restore has gone back. Only most servers together can tell.
+        // Either this server is behind, or the agent's revision was never confirmed. Only most servers together can tell.
         Ok(if receipt.revision > self.roster().revision {
             Consistency::MajorityRead
         } else if is_unknown {

@@ -85,7 +85,7 @@ impl Handler<'_> {
         let roster = self.roster();
         let mut issued = now.as_secs();
         if kind == TokenKind::Server {
-            // An entry of the same second would use it up.
+            // Dates the token after each server's join. Otherwise it would count as used up.
             let entries = roster
                 .servers()
                 .iter()
@@ -201,6 +201,10 @@ impl Handler<'_> {
                 format!("was revoked at {}", date(entry.seconds()))
             }
             _ if now.as_secs() >= end => format!("expired at {}", date(end)),
+            // A restore has lost its entry, and perhaps its revocation.
+            None if u64::from(ticket.seconds) > (DAY * MAX_TOKEN_DAYS).as_secs() => {
+                "is not in this server's list".to_owned()
+            }
             _ => return Ok(()),
         };
         refuse(
@@ -213,7 +217,7 @@ impl Handler<'_> {
     }
 
     /// Returns whether a person has changed an entry after a ticket was made. An unlisted ticket has only its time.
-    pub(super) fn is_older<T>(&self, ticket: &Ticket, entry: &Entry<T>) -> bool {
+    pub(super) fn predates<T>(&self, ticket: &Ticket, entry: &Entry<T>) -> bool {
         match self.roster().tokens.get(&ticket.id()) {
             Some(listed) => listed.revision < entry.revision,
             None => ticket.issued < entry.seconds(),
@@ -244,7 +248,7 @@ impl Handler<'_> {
         }
         let principal = ticket.member.as_deref().unwrap_or(ticket.kind.name());
         // A password is reset because it has leaked, and so may its tokens have.
-        if (self.roster().logins.get(principal)).is_some_and(|it| self.is_older(ticket, it)) {
+        if (self.roster().logins.get(principal)).is_some_and(|it| self.predates(ticket, it)) {
             return refuse(
                 403,
                 format!(

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::protocol::{Listing, Receipt, Report};
+use crate::token::Token;
 
 const BOB: &str = "teams/shop/bob";
 
@@ -135,7 +136,7 @@ fn an_agent_gets_no_older_grant_from_a_cut_off_server() {
         "needs 2 of the 3",
     );
     site.cut_off.clear();
-    // After a restore, no server has the agent's revision.
+    // The only server that had the agent's revision is lost.
     let lost = Receipt {
         revision: 100,
         ..grant.receipt.clone()
@@ -212,16 +213,40 @@ fn a_copy_of_a_disk_does_not_report_for_its_original() {
 }
 
 #[test]
-fn former_servers_step_down_when_they_hear_of_a_restore() {
+fn nothing_from_after_a_backup_gets_into_the_restored_cluster() {
     let mut site = Site::complete();
-    let mut cluster = Cluster::clone(site.servers[0].replica.cluster());
-    let (machine, member) = Machine::new(host(1), vec![host(1)], String::new(), [].into()).unwrap();
-    cluster
-        .restore(&[host(1)], host(1), member, site.now)
-        .unwrap();
-    site.servers[0] = Server::new(machine, cluster);
-    site.tick();
-    site.stepped_down.clear();
+    let ticket = site.ticket(TokenKind::Agent);
+    let (agent, _) = site.join_as(&ticket, 4, 4).unwrap();
+    let mut backup = Cluster::clone(site.servers[0].replica.cluster());
+    let (later, joined) = site.join_as(&ticket, 5, 5).unwrap();
+    let request = Request::GroupToken {
+        group: "workers".to_owned(),
+        seconds: None,
+    };
+    let lasting: String = site.operate("admin", request).unwrap();
+
+    let servers = [1, 2, 3].map(host);
+    let (machine, member) =
+        Machine::new(host(1), servers.into(), String::new(), [].into()).unwrap();
+    backup.restore(&servers, host(1), member, site.now).unwrap();
+    (site.servers[0], site.cut_off) = (Server::new(machine, backup), vec![1]);
+    assert_refused(
+        site.report(&later, &joined.grant.receipt, None),
+        "doesn't know this machine",
+    );
+    assert_refused(
+        site.join_as(&lasting.parse::<Token>().unwrap().ticket, 6, 6),
+        "not in this server's list",
+    );
+
+    // The former servers 2 and 3 are a majority, until server 1 reaches them.
+    let receipt = site.refresh(&agent).unwrap().receipt;
+    site.asked = 1;
+    assert_refused(
+        site.report(&agent, &receipt, None),
+        "A restore has replaced this server",
+    );
+    site.cut_off.clear();
     site.tick();
     assert_eq!(site.stepped_down, [1, 2]);
 }

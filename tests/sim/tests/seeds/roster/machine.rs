@@ -225,7 +225,7 @@ impl Host for FakeHost {
     }
 
     /// Reaches each ZooKeeper, also beside a `mesos-membership` that is cut off.
-    fn zookeeper_serves(&self, server: Ipv4Addr) -> Pin<Box<dyn Future<Output = bool>>> {
+    fn zookeeper_serves(&self, server: Ipv4Addr, _: bool) -> Pin<Box<dyn Future<Output = bool>>> {
         let truth = self.truth.lock();
         let serves = truth.machines[&server].zookeeper.serves(truth.now)
             || truth.bug == Some(Bug::TrustsEveryZooKeeper);
