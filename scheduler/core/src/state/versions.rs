@@ -88,7 +88,7 @@ impl Workload {
             && same.any(|it| self.has_failed(it))
     }
 
-    fn has_failed(&self, revision: &Revision) -> bool {
+    pub(crate) fn has_failed(&self, revision: &Revision) -> bool {
         matches!(
             self.outcomes.get(&revision.version),
             Some(Outcome::Failed { .. })

@@ -13,6 +13,7 @@ use scheduler_core::spec::{
 use scheduler_core::state::{Obstacle, RunResult};
 
 use crate::cluster::{Cluster, START, job, name, put, service};
+use crate::gates::force;
 use crate::jobs::{each_minute, results};
 use crate::publishing::{serve, server};
 use crate::restored::{adopt_tasks, singleton};
@@ -475,4 +476,34 @@ fn an_adopted_task_keeps_its_requests_beside_one_that_may_have_ended() {
     restore(cluster, export);
     adopt_tasks(cluster, "web").unwrap();
     assert_eq!(cluster.routing.lists[&8000].len(), 2);
+}
+
+// Seeds 322483 and 322816.
+#[test]
+fn a_task_whose_version_was_reverted_is_adopted_only_after_another_deployment() {
+    let changes = |version, migration| {
+        let once = Job {
+            retries: 0,
+            ..Job::default()
+        };
+        let web = service(version, 1, |it| it.jobs.push(name("migrate")));
+        vec![put("migrate", job(migration, once)), put("web", web)]
+    };
+    let cluster = &mut Cluster::new(1);
+    let deploy = |cluster: &mut Cluster, version, migration| {
+        force(cluster, changes(version, migration));
+        cluster.pass(30);
+    };
+    deploy(cluster, "v1", "work");
+    let export = cluster.records.clone();
+    deploy(cluster, "v2", "work");
+    restore(cluster, export);
+    let running = cluster.running.clone();
+    deploy(cluster, "v2", "crash");
+    let refusal = adopt_tasks(cluster, "web").unwrap_err().to_string();
+    assert!(refusal.contains("First deploy the one"), "{refusal}");
+    deploy(cluster, "v2", "work");
+    adopt_tasks(cluster, "web").unwrap();
+    cluster.pass(30);
+    assert_eq!(cluster.running, running);
 }

@@ -172,7 +172,9 @@ impl Adopter<'_> {
         let Some(fingerprint) = &task.fingerprint else {
             return Some(self.workload.serving());
         };
+        // The tasks of a reverted version would be replaced at once, by an older one.
         let others = self.workload.revisions.values().rev().map(Arc::as_ref);
+        let others = others.filter(|it| !self.workload.has_failed(it));
         let mut all = [self.workload.serving().as_ref()].into_iter().chain(others);
         all.find(|it| it.spec.task.fingerprint() == *fingerprint)
     }

@@ -147,6 +147,20 @@ impl Site {
         leader.map(|(number, _)| *number)
     }
 
+    /// Lets the versions of a restored state count as news, although the lost state's clock may have been ahead.
+    pub fn rewind_versions(&self, leader: usize) {
+        let shared = &mut *self.shared();
+        let state = shared.schedulers[&leader].backend.snapshot();
+        for (name, (known, _)) in &mut shared.versions {
+            let restored = state.workloads.get(name).map(|it| it.current.version);
+            *known = restored.unwrap_or_default().min(*known);
+        }
+        for (name, known) in &mut shared.stable {
+            let restored = state.workloads.get(name).and_then(|it| it.stable);
+            *known = restored.min(*known);
+        }
+    }
+
     /// Tells the observer what has changed in the last step.
     pub fn look(&self, is_disturbed: bool, observer: &Observer) {
         if is_disturbed {

@@ -57,9 +57,13 @@ impl Operator {
     pub(super) async fn restore(&self, action: &'static str, is_marked: bool) {
         self.note(Fact::Restored);
         self.disk.restore(is_marked);
-        while self.disk.is_restoring() || self.site.leader().is_none() {
-            sleep(PAUSE).await;
-        }
+        let leader = loop {
+            match self.site.leader() {
+                Some(leader) if !self.disk.is_restoring() => break leader,
+                _ => sleep(PAUSE).await,
+            }
+        };
+        self.site.rewind_versions(leader);
         self.note_success(action);
     }
 
@@ -74,7 +78,7 @@ impl Operator {
             })
         };
         let all = Vec::from_iter([workload].into_iter().chain(job).filter_map(latest));
-        // The tasks of a version whose job has failed this time would be replaced after their adoption.
+        // The tasks of a version whose job has failed this time can't be adopted.
         let attempts = if all.is_empty() { 0 } else { DEPLOY_ATTEMPTS };
         for _ in 0..attempts {
             self.define("DeployAgain", &all).await;
@@ -168,9 +172,7 @@ impl Operator {
                     let is_superseded = |id: &&TaskId| {
                         self.scene.observer.with_rules(|it| {
                             let versions = it.truth.tasks.get(*id).zip(it.truth.defined[workload]);
-                            versions.is_some_and(|(task, latest)| {
-                                task.launch.program.generation < latest.generation
-                            })
+                            versions.is_some_and(|(task, latest)| task.launch.program != latest)
                         })
                     };
                     ids.into_iter()
