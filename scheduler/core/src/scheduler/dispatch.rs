@@ -137,6 +137,8 @@ impl Scheduler {
         restore::note_absent_agents(store, &mut self.session, agents, turn);
         restore::note_unknown_volumes(store, agents, turn.now);
         rebalancing::check(store, &self.settings, agents);
+        let claim = claims::for_discarded(store, agents, &self.settings.config().role);
+        self.claims.set_discarded(claim);
     }
 
     fn dispatch_timer(&mut self, timer: Timer, turn: &mut Turn<'_, '_>) {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use messages::v1::TaskState;
 use messages::v1::task_status::Reason;
+use model::claims::AgentSet;
 use scheduler_core::records;
 use scheduler_core::request::{Change, Request};
 use scheduler_core::spec::{
@@ -506,4 +507,21 @@ fn a_task_whose_version_was_reverted_is_adopted_only_after_another_deployment() 
     adopt_tasks(cluster, "web").unwrap();
     cluster.pass(30);
     assert_eq!(cluster.running, running);
+}
+
+// Seed 300291, with rivals.
+#[test]
+fn a_discarded_volume_is_claimed_if_another_framework_holds_its_offer() {
+    let cluster = &mut Cluster::new(2);
+    cluster.deploy(put("db", database("db", 1)));
+    let agent = cluster.agents()[0].to_owned();
+    cluster.withheld.insert(agent.clone());
+    cluster.start(Change::Remove(name("db")));
+    cluster.pass(60);
+    let claims = cluster.claims.claims.values();
+    let claims: Vec<_> = claims.map(|it| (&it.agents, it.urgent)).collect();
+    assert_eq!(claims, [(&AgentSet::Only([agent.into()].into()), false)]);
+    cluster.withheld.clear();
+    cluster.pass(10);
+    assert!(cluster.is_pristine() && cluster.claims.claims.is_empty());
 }

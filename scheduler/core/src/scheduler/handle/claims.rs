@@ -6,20 +6,23 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use model::claims::{AgentSet, Claim, ClaimReport};
-use model::{AgentId, Quantities, Scalar};
+use model::{AgentId, Quantities, Role, Scalar};
 
 use super::launches::check_proxy;
 use crate::Timestamp;
-use crate::placement::{Placing, has_disks, has_fixed_ports, scalars, shortage};
+use crate::placement::{Placing, has_disks, has_fixed_ports, scalars, shortage, volume_of};
 use crate::plan::{Launch, Plan, on_volumes};
 use crate::scheduler::parts::claims::{ON_VOLUMES, WorkloadClaims};
-use crate::scheduler::parts::{Failures, KnownAgent, ListState, OpenClaims, Ports, Store};
+use crate::scheduler::parts::{Agents, Failures, KnownAgent, ListState, OpenClaims, Ports, Store};
 use crate::scheduler::situation::fit::{Fit, growth};
 use crate::spec::{HostPort, Operator, Resources, Task};
 use crate::state::{Agent, Obstacle, Revision};
 
 /// Time for which a launch waits for ordinary offers. The master keeps the place of an ended task for longer.
 const CLAIM_DELAY: Duration = Duration::from_secs(1);
+
+/// Time for which a discarded volume waits for an ordinary offer.
+const DISCARDED_DELAY: Duration = Duration::from_secs(30);
 
 /// Number of agents that a workload leaves because it fails there. After that, the fault is probably its own, and it
 /// must not go on to preempt tasks on every agent.
@@ -207,6 +210,28 @@ impl Claimer<'_> {
         )
         .is_ok()
     }
+}
+
+/// Returns a claim on the agents whose discarded volumes have not been offered in time.
+///
+/// Another framework in their role may hold the offer. A claim can't name a volume, but any claim makes the master take
+/// back an agent's unanswered offers, and gives the claimant the first turn there.
+pub(crate) fn for_discarded(store: &Store, agents: &Agents, role: &Role) -> Option<Claim> {
+    let discarded = store.discarded_volumes.iter();
+    let overdue = discarded.filter(|(_, it)| it.since + DISCARDED_DELAY <= agents.listed());
+    let overdue: BTreeSet<_> = overdue.map(|(id, _)| id.as_str()).collect();
+    overdue.first()?;
+    let has_overdue = |it: &&KnownAgent| {
+        let mut ids = it.total().filter_map(volume_of);
+        ids.any(|id| overdue.contains(id))
+    };
+    let holders = agents.all_active().filter(has_overdue);
+    let holders: BTreeSet<_> = holders.map(|it| it.agent.id.clone()).collect();
+    let needs = [("disk", Scalar::round(1.0))].into_iter().collect();
+    let mut claim = Claim::new(role.clone(), needs);
+    claim.count = u32::try_from(holders.len()).ok().filter(|it| *it > 0)?;
+    (claim.agents, claim.distinct) = (AgentSet::Only(holders), true);
+    Some(claim)
 }
 
 /// Records the status of each claim with its workload.

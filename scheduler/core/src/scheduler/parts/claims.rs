@@ -11,6 +11,9 @@ use crate::Name;
 /// The ending of the name of a claim for instances on their volumes.
 pub(crate) const ON_VOLUMES: &str = "@volumes";
 
+/// The name of the claim for discarded volumes. No workload can have it.
+const DISCARDED: &str = "@discarded";
+
 /// Number of agent IDs that fit into a message to the master. Further claims wait until others are met.
 const MAX_NAMED_AGENTS: usize = 100_000;
 
@@ -42,13 +45,22 @@ impl OpenClaims {
     }
 
     pub(crate) fn set(&mut self, name: &Name, new: WorkloadClaims) {
-        let claims = &mut self.claims.claims;
         for (key, claim) in keys(name).into_iter().zip([new.anywhere, new.on_volumes]) {
-            let old = claims.remove(&key);
-            let claim = claim.filter(|_| claims.len() < MAX_CLAIMS);
-            self.is_unsent |= old != claim;
-            claims.extend(claim.map(|it| (key, it)));
+            self.replace(key, claim);
         }
+    }
+
+    /// Sets the claim on the agents that have discarded volumes.
+    pub(crate) fn set_discarded(&mut self, claim: Option<Claim>) {
+        self.replace(DISCARDED.to_owned(), claim);
+    }
+
+    fn replace(&mut self, key: String, claim: Option<Claim>) {
+        let claims = &mut self.claims.claims;
+        let old = claims.remove(&key);
+        let claim = claim.filter(|_| claims.len() < MAX_CLAIMS);
+        self.is_unsent |= old != claim;
+        claims.extend(claim.map(|it| (key, it)));
     }
 
     /// Sets what a workload needs on each agent that joins.
