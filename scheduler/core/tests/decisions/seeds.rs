@@ -525,3 +525,22 @@ fn a_discarded_volume_is_claimed_if_another_framework_holds_its_offer() {
     cluster.pass(10);
     assert!(cluster.is_pristine() && cluster.claims.claims.is_empty());
 }
+
+// Seed 400442.
+#[test]
+fn a_lost_launch_is_repeated_if_its_unreachable_agent_has_returned_during_an_outage() {
+    let cluster = &mut Cluster::new(1);
+    let once = Job {
+        retries: 0,
+        ..Job::default()
+    };
+    cluster.loses_calls = true;
+    start(cluster, job("work", once));
+    cluster.cut_off("a0");
+    cluster.pass(110);
+    cluster.loses_calls = false;
+    cluster.unreachable.clear();
+    cluster.restart_after(Duration::from_secs(60));
+    cluster.pass(60);
+    assert_eq!(results(cluster, "job"), [RunResult::Succeeded]);
+}

@@ -30,8 +30,10 @@ pub(crate) fn repeat_calls(
         let is_unwanted = instance.is_unwanted();
         let is_unconfirmed = store.has_unconfirmed_task(instance);
         let interval = match instance.unreachable_since {
+            // The agent may have returned during the outage. The answer must come before a timeout gives the task up.
+            _ if is_unconfirmed => REPEAT_INTERVAL,
             Some(_) => UNREACHABLE_INTERVAL,
-            None if is_unwanted || is_unconfirmed || instance.is_starting() => REPEAT_INTERVAL,
+            None if is_unwanted || instance.is_starting() => REPEAT_INTERVAL,
             None => continue,
         };
         let Some(entry) = store.task_mut(&instance.task_id) else {
