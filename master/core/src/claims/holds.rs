@@ -61,6 +61,10 @@ impl Hold {
         self.earmark.framework_id == *framework && matches!(self.purpose, Purpose::Place { .. })
     }
 
+    pub(super) fn is_urgent_claim_of(&self, framework: &FrameworkId) -> bool {
+        self.earmark.is_urgent && self.is_claim_of(framework)
+    }
+
     fn is_claim_of(&self, framework: &FrameworkId) -> bool {
         self.earmark.framework_id == *framework && matches!(self.purpose, Purpose::Claim { .. })
     }

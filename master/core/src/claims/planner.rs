@@ -354,9 +354,19 @@ impl<'a> Planner<'a> {
     }
 
     /// Iterates over an agent's offers that other frameworks have not answered in time.
+    ///
+    /// A framework keeps its offers while an urgent claim of it holds room there. If it is slow, it would otherwise lose
+    /// each offer of that room before its launch arrives.
     fn idle_offers(&self, agent: &Agent) -> impl Iterator<Item = &'a Offer> + use<'a> {
         let (own, now) = (self.framework.id(), self.now);
+        let holds = self.master.holds.on(agent.id());
         let offers = self.master.offers.on_agent(agent.id());
-        offers.filter(move |it| it.framework() != own && it.made + ANSWER_TIME <= now)
+        offers
+            .filter(move |it| it.framework() != own && it.made + ANSWER_TIME <= now)
+            .filter(move |it| {
+                !holds
+                    .iter()
+                    .any(|hold| hold.is_urgent_claim_of(it.framework()))
+            })
     }
 }

@@ -254,6 +254,20 @@ fn an_unanswered_offer_makes_way() {
     );
 }
 
+// Seed 400169 of the scheduler, with rivals.
+#[test]
+fn an_offer_stays_with_a_slow_framework_while_its_urgent_claim_holds_room_there() {
+    let mut shared = Shared::new(&[]);
+    // `claim` speaks for `services`, so the slow framework has that place at first.
+    std::mem::swap(&mut shared.services, &mut shared.batch);
+    let slow = json!({"claims": {"web": {"needs": {"cpus": 1}, "urgent": true}}});
+    shared.claim(&slow, 1);
+    std::mem::swap(&mut shared.services, &mut shared.batch);
+    shared.world.offer(&shared.batch, &shared.agent, "cpus:4");
+    let fair = json!({"claims": {"work": {"needs": {"cpus": 1}, "role": "services"}}});
+    assert_eq!(rescinded(&shared.claim(&fair, 5).1), 0);
+}
+
 #[test]
 fn room_is_freed_if_it_stays_unused_or_the_claim_is_not_renewed() {
     let mut shared = Shared::new(&[]);
