@@ -2,13 +2,20 @@
 //! to move it, or because there are too many. A single failed check, an incomplete list of agents
 //! and the scheduler's own outage or isolation are no reasons.
 
+use std::collections::BTreeMap;
+use std::time::Duration;
+
 use super::Rule;
 use crate::events::Event;
 use crate::scheduler::facts::{Change, Fact};
 use crate::scheduler::truth::{LAG, Task, Truth};
 use crate::scheduler::workloads::{Flaw, Layout};
 
-pub struct Doubt;
+#[derive(Default)]
+pub struct Doubt {
+    /// The time at which each workload has last returned to an earlier program.
+    returned: BTreeMap<usize, Duration>,
+}
 
 /// Returns whether the scheduler may have seen more than `count` instances of a kind.
 fn may_be_surplus(
@@ -93,6 +100,11 @@ impl Rule for Doubt {
     }
 
     fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
+        if let Event::Fact(Fact::Defined(program)) = event
+            && truth.replaced.contains_key(program)
+        {
+            self.returned.insert(program.workload, truth.now);
+        }
         let Event::Fact(Fact::KillSent(task)) = event else {
             return None;
         };
@@ -117,13 +129,15 @@ impl Rule for Doubt {
             .replaced
             .get(&program)
             .is_some_and(|it| *it >= launched);
+        // Beside canaries, the old program also gets tasks after it was replaced.
+        let has_just_returned = self.returned.get(&workload) >= Some(&truth.horizon());
         let excuses = [
             (
                 is_changing,
                 "the stop may follow a request that is not answered yet",
             ),
             (
-                is_service && was_outdated,
+                is_service && (was_outdated || has_just_returned),
                 "the stop may be older than a rollback",
             ),
         ];

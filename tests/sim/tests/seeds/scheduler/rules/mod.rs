@@ -147,7 +147,7 @@ impl Rules {
             all: [
                 Box::new(restores::Restores::default()),
                 Box::new(capacity::Capacity),
-                Box::new(doubt::Doubt),
+                Box::new(doubt::Doubt::default()),
                 Box::new(data::Data),
                 Box::new(once::Once),
                 Box::new(resume::Resume),

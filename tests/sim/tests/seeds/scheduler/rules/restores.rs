@@ -145,9 +145,8 @@ impl Rule for Restores {
             }
             Event::Fact(Fact::KillSent(id)) => self.check_stop(&truth.tasks[id], truth),
             Event::Fact(Fact::Sent(launch)) if truth.tasks[&launch.task].reuses_id => {
-                let is_invisible = launch.volume.is_some() && truth.is_put_back_invisible();
                 let excuses = [(
-                    is_invisible,
+                    truth.is_put_back_invisible(),
                     "no task reveals that an older file was put back",
                 )];
                 (truth.judges("restores", &excuses))
