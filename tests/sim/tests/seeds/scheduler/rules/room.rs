@@ -73,10 +73,6 @@ impl Spell {
                 "the scheduler's own tasks filled the cluster",
             ),
             (
-                truth.quota_until.is_some_and(|it| it >= self.since) && !truth.plan.shares_quota(),
-                "quota may hold it up",
-            ),
-            (
                 truth
                     .agents
                     .iter()
