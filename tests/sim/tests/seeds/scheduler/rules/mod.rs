@@ -65,7 +65,7 @@ pub const CEILINGS: [Ceiling; 13] = [
 ];
 
 /// The same for the rules that only rivals put to the test.
-pub const CEILINGS_WITH_RIVALS: [Ceiling; 2] = [("preemption", 5.0), ("room", 62.0)];
+pub const CEILINGS_WITH_RIVALS: [Ceiling; 2] = [("preemption", 5.0), ("room", 56.0)];
 
 /// The same for the rule of jobs that resume.
 pub const CEILINGS_WITH_RESUMING: [Ceiling; 1] = [("resume", 2.0)];
