@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::net::Ipv4Addr;
+use std::ops::Range;
 use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +26,8 @@ use crate::update::{LocalState, Update};
 use crate::zookeeper::{CLIENT_PORT, USER};
 use crate::{Result, config, now, store, upgrade, users};
 
-/// The file that exists while ZooKeeper must restart. It has the end of the certificate in use, in seconds since 1970.
+/// The file that exists while ZooKeeper must restart. It has the start and the end of the certificate in use, in seconds
+/// since 1970. Release 1.12 wrote only the end.
 const RESTART_MARKER: &str = "zookeeper_restart_due";
 /// The file with the further names in a server's certificate.
 const NAMES_FILE: &str = "names";
@@ -46,6 +48,12 @@ pub fn is_due() -> bool {
 
 fn read(name: &str) -> Option<String> {
     fs::read_to_string(config::kept(name)).ok()
+}
+
+fn parse_validity(marker: &str) -> Range<Duration> {
+    let seconds = |text: &str| Duration::from_secs(text.trim().parse().unwrap_or(0));
+    let (start, end) = marker.split_once(' ').unwrap_or(("0", marker));
+    seconds(start)..seconds(end)
 }
 
 pub(crate) struct System {
@@ -69,11 +77,10 @@ fn blocking(work: impl FnOnce() -> Result<()> + Send + 'static) -> Work {
 
 impl Host for System {
     fn local_state(&self) -> LocalState {
-        let seconds = |text: String| Duration::from_secs(text.trim().parse().unwrap_or(0));
         LocalState {
             certificate: validity(&certificate()),
             names: read(NAMES_FILE).map(|it| it.trim().to_owned()),
-            zookeeper_certificate_end: read(RESTART_MARKER).map(seconds),
+            zookeeper_certificate: read(RESTART_MARKER).map(|it| parse_validity(&it)),
             host_name: fs::read_to_string("/proc/sys/kernel/hostname")
                 .ok()
                 .map(|it| it.trim().to_owned()),
@@ -163,10 +170,9 @@ fn write(update: Update, runs_zookeeper: bool) -> Result<()> {
         // It will read the present certificate at its start, as after a boot.
         files::remove(&config::kept(RESTART_MARKER))?;
     } else if grant.certificate.is_some() && read(RESTART_MARKER).is_none() {
-        // A certificate from the future is as useless as an expired one.
-        let former = validity(&certificate()).filter(|it| it.start <= now());
-        let end = former.map_or(0, |it| it.end.as_secs());
-        File::public(config::kept(RESTART_MARKER), end.to_string()).write()?;
+        let former = validity(&certificate()).unwrap_or_default();
+        let text = format!("{} {}", former.start.as_secs(), former.end.as_secs());
+        File::public(config::kept(RESTART_MARKER), text).write()?;
     }
     for file in config::credentials(&machine, &grant, cluster.as_deref()) {
         file.write()?;

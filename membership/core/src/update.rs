@@ -21,8 +21,8 @@ pub struct LocalState {
     pub certificate: Option<Range<Duration>>,
     /// The further names in a server's certificate. `None` while those are the ones from `mesos init`.
     pub names: Option<String>,
-    /// The end of the replaced certificate that its ZooKeeper shows until a restart, since 1970.
-    pub zookeeper_certificate_end: Option<Duration>,
+    /// The validity of the replaced certificate that its ZooKeeper shows until a restart.
+    pub zookeeper_certificate: Option<Range<Duration>>,
     /// The machine's host name.
     pub host_name: Option<String>,
 }

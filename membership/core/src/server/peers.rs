@@ -79,6 +79,11 @@ impl Peers {
         }
     }
 
+    /// Returns all other servers.
+    pub(super) fn addresses(&self) -> impl Iterator<Item = Ipv4Addr> {
+        self.peers.keys().copied()
+    }
+
     /// Returns the servers that have responded in this round or a later one.
     pub(super) fn heard_since(&self, round: u64) -> impl Iterator<Item = (Ipv4Addr, &Peer)> {
         let all = self.peers.iter();

@@ -29,7 +29,7 @@ pub(super) enum ZooKeeperRestart {
     Idle(Duration),
     /// The other servers are being asked, in this round or later ones.
     Announced { round: u64, deadline: Duration },
-    /// The ZooKeepers of the servers that have answered are being probed.
+    /// The other servers' ZooKeepers are being probed.
     Probing { round: u64 },
     /// The machine's supervisor restarts it.
     Restarting,
@@ -40,8 +40,9 @@ pub(super) enum ZooKeeperRestart {
 /// Returns whether a machine's ZooKeeper shows a certificate that clients refuse.
 pub(super) fn has_expired(local: &LocalState, env: &Env<'_>) -> bool {
     local
-        .zookeeper_certificate_end
-        .is_some_and(|it| it <= wall_time(env))
+        .zookeeper_certificate
+        .as_ref()
+        .is_some_and(|it| !it.contains(&wall_time(env)))
 }
 
 impl ZooKeeperRestart {
@@ -59,7 +60,7 @@ impl ZooKeeperRestart {
         effects: &mut Vec<Effect>,
     ) {
         match *self {
-            Self::Idle(until) if env.now >= until && local.zookeeper_certificate_end.is_some() => {
+            Self::Idle(until) if env.now >= until && local.zookeeper_certificate.is_some() => {
                 let (round, deadline) = (rounds.request_read(), env.now + 2 * ROUND_TIMEOUT);
                 *self = Self::Announced { round, deadline };
             }
@@ -68,12 +69,13 @@ impl ZooKeeperRestart {
                 if heard.iter().any(|(_, it)| it.restarts_zookeeper) {
                     self.pause(env);
                 } else if heard.len() + 1 == roster.servers().len() || env.now >= deadline {
-                    effects.push(Effect::ProbeZooKeepers(
+                    let has_expired = |address| {
                         heard
                             .iter()
-                            .map(|(address, it)| (*address, it.has_expired_zookeeper))
-                            .collect(),
-                    ));
+                            .any(|it| it.0 == address && it.1.has_expired_zookeeper)
+                    };
+                    let others = peers.addresses().map(|it| (it, has_expired(it)));
+                    effects.push(Effect::ProbeZooKeepers(others.collect()));
                     *self = Self::Probing { round };
                 }
             }
@@ -94,15 +96,15 @@ impl ZooKeeperRestart {
         let Self::Probing { round } = *self else {
             return;
         };
-        // Without a valid certificate on any of most servers, clients have lost ZooKeeper already.
-        let expired = peers
-            .heard_since(round)
-            .filter(|(_, it)| it.has_expired_zookeeper)
-            .count();
-        let majority_has_expired = has_expired(local, env)
-            && expired == peers.heard_since(round).count()
-            && expired + 1 >= roster.majority();
-        if serving.len() >= roster.majority() || majority_has_expired {
+        let heard: Vec<_> = peers.heard_since(round).collect();
+        // A server that has not answered may be about to restart.
+        let dependable = heard.iter().filter(|it| serving.contains(&it.0)).count();
+        // Without a valid certificate on any server, clients have lost ZooKeeper already.
+        let all_have_expired = has_expired(local, env)
+            && heard.iter().all(|it| it.1.has_expired_zookeeper)
+            && heard.len() + 1 >= roster.majority()
+            && serving.len() == dependable;
+        if dependable >= roster.majority() || all_have_expired {
             info!("restarting ZooKeeper for its new certificate");
             effects.push(Effect::RestartZooKeeper);
             *self = Self::Restarting;

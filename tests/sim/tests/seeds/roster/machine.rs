@@ -37,7 +37,7 @@ pub struct FakeHost {
 /// Writes a machine's files.
 pub fn write(truth: &mut Truth, address: Ipv4Addr, grant: Grant) {
     truth.judge_grant(address, &grant);
-    let (now, is_server) = (truth.now, truth.servers.contains(&address));
+    let is_server = truth.servers.contains(&address);
     let keeps_certificate = truth.bug == Some(Bug::KeepsCertificate) && !is_server;
     let own = truth.at(address);
     if let Some(certificate) = grant
@@ -46,13 +46,8 @@ pub fn write(truth: &mut Truth, address: Ipv4Addr, grant: Grant) {
         .filter(|_| !keeps_certificate || own.certificate.is_none())
     {
         let former = std::mem::replace(&mut own.certificate, validity(certificate));
-        if let Some(former) = former.filter(|_| is_server) {
-            let end = if former.start <= own.wall_time(now) {
-                former.end
-            } else {
-                Duration::ZERO
-            };
-            own.zookeeper.restart_marker.get_or_insert(end);
+        if former.is_some() && is_server {
+            own.zookeeper.is_restart_due = true;
         } else {
             own.zookeeper.certificate = own.certificate.clone();
         }
@@ -185,7 +180,8 @@ impl Host for FakeHost {
         let own = truth.at(self.address);
         LocalState {
             certificate: own.certificate.clone(),
-            zookeeper_certificate_end: own.zookeeper.restart_marker,
+            zookeeper_certificate: (own.zookeeper.certificate.clone())
+                .filter(|_| own.zookeeper.is_restart_due),
             ..LocalState::default()
         }
     }
@@ -211,7 +207,7 @@ impl Host for FakeHost {
         // Some starts take longer than a server stays announced.
         let end = truth.now + Duration::from_secs(1 + truth.now.as_secs() % 30);
         let own = truth.at(self.address);
-        (own.zookeeper.starts_until, own.zookeeper.restart_marker) = (end, None);
+        (own.zookeeper.starts_until, own.zookeeper.is_restart_due) = (end, false);
         own.zookeeper.certificate = own.certificate.clone();
         Box::pin(ready(Ok(())))
     }

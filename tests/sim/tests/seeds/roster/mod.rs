@@ -259,7 +259,7 @@ impl Site {
         own.clock.store(self.skipped, Ordering::Relaxed);
         if own.machine.is_some() && own.zookeeper.off_since.take().is_some() {
             own.zookeeper.certificate = own.certificate.clone();
-            own.zookeeper.restart_marker = None;
+            own.zookeeper.is_restart_due = false;
         }
         drop(truth);
         if !self.sim.is_host_running(host) {

@@ -59,8 +59,8 @@ pub struct TrueMachine {
 pub struct ZooKeeper {
     /// The certificate that it has read at its start.
     pub certificate: Option<Range<Duration>>,
-    /// The end of that certificate, while a restart is due.
-    pub restart_marker: Option<Duration>,
+    /// Whether the machine has got another certificate since.
+    pub is_restart_due: bool,
     /// The end of our latest restart.
     pub starts_until: Duration,
     /// The time at which its machine has lost power.
