@@ -103,6 +103,7 @@ impl Volume {
             is_in_use: self.check_unused().is_err(),
             size_bytes: self.size_bytes(),
             room_bytes: self.room_bytes().await?,
+            room_entries: self.on_disk(|it| install::free_inodes(&it.folder)).await?,
         })
     }
 

@@ -1,17 +1,17 @@
 //! The actor on a server: its endpoints, and the effects of its core.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
 use daemon::flags::{Flag, Loaded, Program};
-use daemon::v1_api::Calls;
 use daemon::{
     Address, Authentication, Batch, BatchActor, Chassis, Common, Profile, SharedSnapshot,
     Surroundings,
 };
 use futures_util::future::join_all;
-use membership_core::server::{Effect, Input, Server, Snapshot};
+use membership_core::server::{CallId, Effect, Input, Server, Snapshot};
 use model::release::RELEASE;
 use runtime::http::{Help, Method, Request, Responder, Response};
 use runtime::metrics::{Counter, Description};
@@ -90,7 +90,8 @@ struct Membership {
     core: Server,
     batch: Batch<Effect, Snapshot>,
     /// The clients that wait for a response, with their addresses.
-    calls: Calls<(Responder, IpAddr)>,
+    calls: BTreeMap<CallId, (Responder, IpAddr)>,
+    last_call: CallId,
     servers: Servers,
     host: Box<dyn Host>,
     /// The reason why the roster can't be stored. Calls are refused meanwhile.
@@ -142,7 +143,8 @@ pub async fn start(
     let actor = Membership {
         core,
         batch: Batch::new(Arc::clone(&published)),
-        calls: Calls::default(),
+        calls: BTreeMap::new(),
+        last_call: 0,
         servers,
         host,
         write_error: None,
@@ -265,8 +267,9 @@ impl Membership {
             .map_or(IpAddr::from([0; 4]), |it| it.ip().to_canonical());
         let (status, text) = match (serde_json::from_slice(request.body()), &self.write_error) {
             (Ok(call), None) => {
-                let id = self.calls.add((responder, peer));
-                return self.feed(Input::Call(id, call, peer), context);
+                self.last_call += 1;
+                self.calls.insert(self.last_call, (responder, peer));
+                return self.feed(Input::Call(self.last_call, call, peer), context);
             }
             (Ok(_), Some(error)) => (507, format!("This server can't store its roster. {error}")),
             // The error itself can contain a secret.
@@ -355,9 +358,13 @@ impl BatchActor for Membership {
                     (Some(_), None) => info!("the roster is stored again"),
                     _ => {}
                 }
-                if actor.write_error.is_none() {
-                    return actor.stored("write", context);
-                }
+                let Some(error) = &actor.write_error else {
+    return actor.stored("write", context);
+};
+let text = format!("This server can't store its roster. {error}\nSo a change is not confirmed: it may take effect later, or get lost.");
+for (responder, peer) in std::mem::take(&mut actor.calls).into_values() {
+    actor.refuse(responder, peer, Refusal { status: 409, text: text.clone() });
+}
                 context.after(WRITE_RETRY_DELAY, |actor, context| {
                     actor.store(cluster, context)
                 });
@@ -367,13 +374,13 @@ impl BatchActor for Membership {
 
     fn perform(&mut self, effect: Effect, _: &Arc<Snapshot>, context: &mut Context<'_, Self>) {
         match effect {
-            Effect::Respond(id, result) => match (self.calls.take(id), result) {
+            Effect::Respond(id, result) => match (self.calls.remove(&id), result) {
                 (Some((responder, _)), Ok(body)) => responder.answer(Response::json(&body)),
                 (Some((responder, peer)), Err(refusal)) => self.refuse(responder, peer, refusal),
                 (None, _) => {}
             },
             Effect::ProbePorts(id, address, ports) => {
-                if let Some((responder, _)) = self.calls.take(id) {
+                if let Some((responder, _)) = self.calls.remove(&id) {
                     self.probe_ports(responder, address, ports, context);
                 }
             }

@@ -23,6 +23,12 @@ pub(super) fn free_bytes(volume: &Path) -> io::Result<u64> {
     Ok((disk.f_bavail.saturating_mul(disk.f_frsize)).saturating_sub(SPARE_BYTES))
 }
 
+/// Returns the free inodes of a volume's disk. A file system without a limit reports none at all.
+pub(super) fn free_inodes(volume: &Path) -> io::Result<Option<u64>> {
+    let disk = statvfs(volume)?;
+    Ok((disk.f_files > 0).then_some(disk.f_favail))
+}
+
 /// Returns whether a volume has files. The empty `lost+found` of a new disk doesn't count.
 pub(super) fn has_data(volume: &Path) -> io::Result<bool> {
     for entry in fs::read_dir(volume)? {

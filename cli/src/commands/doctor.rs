@@ -98,15 +98,13 @@ async fn findings(facts: &Facts) -> Vec<Finding> {
             ]
             .concat()
         }
-        Err(error)
-            if matches!(
-                error.downcast_ref(),
-                Some(CallError::Refused { status: 403, .. })
-            ) =>
-        {
-            checks::for_member(facts)
-        }
-        _ => checks::all(facts),
+        Err(error) => match error.downcast_ref() {
+            Some(CallError::Refused { status: 403, .. }) => checks::for_member(facts),
+            Some(CallError::Unreachable(_) | CallError::Refused { status: 500.., .. }) => {
+                [checks::all(facts), vec![machines::without_servers(&*error)]].concat()
+            }
+            _ => checks::all(facts),
+        },
     }
 }
 

@@ -60,6 +60,8 @@ pub enum Sender {
 pub struct Contents {
     /// The room that the data needs in another volume.
     pub bytes: u64,
+    /// Number of files, folders and links.
+    pub entries: u64,
     /// The approximate size of its archive.
     pub archive_bytes: u64,
     /// Number of sockets and devices, which no archive has.
@@ -80,6 +82,8 @@ pub struct Usage {
     pub size_bytes: u64,
     /// The most that an import may write: its size, or less if its disk is short of space.
     pub room_bytes: u64,
+    /// The free inodes of its disk, if their number is limited.
+    pub room_entries: Option<u64>,
 }
 
 /// The numbers of properties that an import has not restored.

@@ -64,7 +64,8 @@ impl<R: BufRead> Envelope<R> {
             .and_then(|(_, rest)| rest.lines().next()?.parse().ok());
         let format = format.ok_or_else(|| {
             io::Error::other(
-                "it is not from `mesos volumes export`. If it is compressed, decompress it first",
+                "it is not from `mesos volumes export`. If it is compressed, decompress it first. \
+                 Unpack any other archive through a running instance: `mesos exec NAME tar -x -C PATH < FILE`",
             )
         })?;
         check_format(format, FORMAT).map_err(io::Error::other)?;

@@ -32,6 +32,7 @@ pub(super) fn measure(volume: &Path) -> io::Result<Contents> {
         };
         let size = content_size(kind, found.metadata);
         let bytes = ENTRY_BYTES + size.min(found.metadata.blocks() * 512);
+        contents.entries += 1;
         contents.bytes = contents.bytes.saturating_add(bytes);
         let bytes = HEADERS_BYTES + size.next_multiple_of(BLOCK_BYTES as u64);
         contents.archive_bytes = contents.archive_bytes.saturating_add(bytes);

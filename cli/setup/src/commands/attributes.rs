@@ -34,7 +34,8 @@ pub(super) fn check(file: &File) -> Result<()> {
     let former = Some(Path::new(FORMER_FILE)).filter(|it| it.exists() && !is_empty(it));
     match own.or(former) {
         Some(path) => Err(format!(
-            "This machine has other attributes, in {}. Change them there, and leave --attributes out.",
+            "This machine has other attributes, in {}. Leave --attributes out. To change them, run `mesos drain` for this machine first, since an agent with tasks \
+             refuses to start with other attributes. Then edit them there, restart mesos-agent, and run `mesos reactivate`.",
             path.display()
         )
         .into()),

@@ -38,16 +38,20 @@ fn is_in_place(folder: &Path) -> bool {
     identity(folder).is_some_and(|it| Some(it) == identity(Path::new(WORK_DIR)))
 }
 
+/// Returns the file that marks the folder as this cluster's.
+fn marker(folder: &Path, machine: &Machine) -> File {
+    File::public(
+        folder.join("cluster"),
+        config::state_marker(machine).content,
+    )
+}
+
 /// Checks that the folder can become the work directory without hiding or mixing any state.
 pub(super) fn check(folder: &Path, machine: &Machine) -> Result<()> {
     if is_in_place(folder) {
         return Ok(());
     }
     let shown = folder.display();
-    let marker = File::public(
-        folder.join("cluster"),
-        config::state_marker(machine).content,
-    );
     let error = if folder.starts_with(WORK_DIR) || Path::new(WORK_DIR).starts_with(folder) {
         format!("--data-dir must be neither in {WORK_DIR} nor above it.")
     } else if folder
@@ -65,7 +69,7 @@ pub(super) fn check(folder: &Path, machine: &Machine) -> Result<()> {
             "{WORK_DIR} has this machine's state, which --data-dir would hide. Leave the flag out, or stop the daemons \
              and tasks, and move the content to {shown}."
         )
-    } else if checks::has_state(folder) && !marker.is_written() {
+    } else if checks::has_state(folder) && !marker(folder, machine).is_written() {
         format!(
             "--data-dir: {shown} has other files than this cluster's state. Choose an empty folder."
         )
@@ -76,7 +80,7 @@ pub(super) fn check(folder: &Path, machine: &Machine) -> Result<()> {
 }
 
 /// Mounts the folder at the work directory, now and after each boot.
-pub(super) fn mount(folder: &Path) -> Result<()> {
+pub(super) fn mount(folder: &Path, machine: &Machine) -> Result<()> {
     if is_in_place(folder) {
         return Ok(());
     }
@@ -85,9 +89,11 @@ pub(super) fn mount(folder: &Path) -> Result<()> {
     files::create_folder(folder)
         .and_then(|()| fs::set_permissions(folder, Permissions::from_mode(0o755)))
         .map_err(|error| format!("Can't create {shown}: {error}"))?;
+    // Without the marker, its disk is not mounted, and systemd would create an empty folder.
+    marker(folder, machine).write()?;
     // With `nofail`, the rest of the machine boots without the disk.
     let unit = format!(
-        "[Unit]\nDescription=Data folder of Mesos\nRequiresMountsFor={shown}\nBefore={USERS}\n\n\
+        "[Unit]\nDescription=Data folder of Mesos\nRequiresMountsFor={shown}\nAssertPathExists={shown}/cluster\nBefore={USERS}\n\n\
          [Mount]\nWhat={shown}\nWhere={WORK_DIR}\nType=none\nOptions=bind,nofail\n\n\
          [Install]\nWantedBy=multi-user.target\nRequiredBy={USERS}\n"
     );

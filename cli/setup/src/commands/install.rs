@@ -83,7 +83,7 @@ impl Options {
     /// Gives a stored machine its data folder, name and attributes, before [`write`]. Returns whether running daemons
     /// must restart for them.
     pub(super) fn apply(&self, machine: &mut Machine) -> Result<bool> {
-        (self.data_dir.iter()).try_for_each(|it| data_dir::mount(it))?;
+        (self.data_dir.iter()).try_for_each(|it| data_dir::mount(it, machine))?;
         origin::record_hardware(machine)?;
         let is_renamed = self.name.is_some() && self.name != machine.name;
         if is_renamed {

@@ -312,7 +312,9 @@ impl Restore {
             say(&format!(
                 "Agents and former servers follow with `mesos join` and a token from below, and keep their tasks and \
                  volumes. An agent that knows one of the new servers follows by itself.\n\
-                 People follow with `mesos login --servers={servers}`. Frameworks need `mesos logins add-framework` again.\n\
+                 People follow with `mesos login --servers={servers}`, and with a new --via if they use one.\n\
+                 If the addresses have changed, scaling groups need new tokens, frameworks `mesos logins add-framework`, \
+                 and detached batches `mesos kill` and `mesos trigger`.\n\
                  `mesos state unknown` lists tasks and volumes that are newer than the backup."
             ));
         }

@@ -1,5 +1,7 @@
 //! Names the machines that don't follow the roster. Removed logins go on working there.
 
+use std::error::Error;
+
 use setup::protocol::{ListedMachine, Listing, MachineState};
 
 use super::{Finding, Level};
@@ -50,4 +52,22 @@ pub(super) fn check(listing: &Listing) -> Vec<Finding> {
         findings.push(finding(Level::Ok, text, ""));
     }
     findings
+}
+
+/// Returns the finding that no server can tell about the machines.
+pub(super) fn without_servers(error: &dyn Error) -> Finding {
+    let reason: Vec<_> = error
+        .to_string()
+        .split_whitespace()
+        .map(str::to_owned)
+        .collect();
+    Finding {
+        check: "membership",
+        level: Level::Fail,
+        text: format!(
+            "No machine can join or renew its certificate, and no login can change. {}",
+            reason.join(" ")
+        ),
+        advice: "See `systemctl status mesos-membership` on the servers.".to_owned(),
+    }
 }

@@ -201,6 +201,13 @@ impl Mover<'_> {
             )
             .into());
         }
+        if let Some(room) = usage.room_entries.filter(|it| *it < contents.entries) {
+            let (host, files) = (self.host, contents.entries);
+            return Err(format!(
+                "the volume has {files} files, and the disk of {host} has {room} free inodes"
+            )
+            .into());
+        }
         Ok(Pair { from, to, contents })
     }
 

@@ -1,10 +1,14 @@
 //! A whole login in one variable, for programs that have no settings file, such as pipelines.
 
+use std::fs;
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::path::Path;
+
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as BASE64;
 use serde::{Deserialize, Serialize};
 
-use super::{KnownCluster, Settings, SettingsError};
+use super::{KnownCluster, MEMBER_FILE, Settings, SettingsError};
 
 /// The variable. Its cluster takes the place of the current one.
 pub const LOGIN_VARIABLE: &str = "MESOS_LOGIN";
@@ -35,6 +39,16 @@ fn decode(text: &str) -> Option<Value> {
     serde_json::from_slice(&BASE64.decode(data.strip_prefix(PREFIX)?).ok()?).ok()
 }
 
+/// Returns the present servers, if this machine belongs to the cluster of this authority.
+fn servers_of_this_machine(authority: &str) -> Option<Vec<Ipv4Addr>> {
+    let own = fs::read_to_string(Path::new(MEMBER_FILE).with_file_name("authority.pem")).ok()?;
+    let masters = fs::read_to_string(MEMBER_FILE)
+        .ok()
+        .filter(|_| own.trim() == authority.trim())?;
+    let address = |master: &str| Some(*master.trim().parse::<SocketAddrV4>().ok()?.ip());
+    masters.split(',').map(address).collect()
+}
+
 impl Settings {
     /// Returns these settings with the cluster in the variable, if that is set.
     pub(super) fn with_variable(&self) -> Result<Self, SettingsError> {
@@ -42,10 +56,14 @@ impl Settings {
         let Some(text) = std::env::var_os(LOGIN_VARIABLE).filter(|it| !it.is_empty()) else {
             return Ok(settings);
         };
-        let value = decode(&text.to_string_lossy()).ok_or_else(|| SettingsError {
+        let mut value = decode(&text.to_string_lossy()).ok_or_else(|| SettingsError {
             path: LOGIN_VARIABLE.into(),
             reason: format!("it must be all that `mesos logins add NAME --program` prints, one word from {PREFIX} on"),
         })?;
+        // A restore may have moved the cluster since the login was stored, as for the driver of a detached batch.
+        if let Some(servers) = servers_of_this_machine(&value.cluster.authority) {
+            value.cluster.servers = servers;
+        }
         let name = LOGIN_VARIABLE.to_owned();
         settings.clusters.insert(name.clone(), value.cluster);
         settings

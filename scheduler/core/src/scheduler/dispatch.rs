@@ -130,7 +130,7 @@ impl Scheduler {
     fn dispatch_agent_list(&mut self, turn: &mut Turn<'_, '_>) {
         migrations::add_agent_ports(&mut self.store, &mut self.agents);
         self.volume_handler().agents_listed(turn);
-        self.volume_mover().agents_listed();
+        self.volume_mover().agents_listed(turn.now);
         let (store, agents) = (&mut self.store, &self.agents);
         migrations::add_disks(store, agents, &self.volumes);
         reconciliation::ask_about_missing_agents(store, agents, &self.launch_queue, turn);

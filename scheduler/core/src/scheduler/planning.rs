@@ -9,8 +9,8 @@ use runtime_core::Env;
 
 use super::handle::claims::Claimer;
 use super::handle::{
-    deployments, plans, proxies, rebalancing, reconciliation, restore, rollouts, runs, used_ports,
-    volumes,
+    claims, deployments, plans, proxies, rebalancing, reconciliation, restore, rollouts, runs,
+    used_ports, volumes,
 };
 use super::needs::Needs;
 use super::situation::fit::Fit;
@@ -32,6 +32,8 @@ impl Scheduler {
         self.plan_changed(turn);
         let routing = self.ports.take_routing(&self.store);
         turn.effects.extend(routing.map(Effect::Route));
+        let of_moves = claims::for_moves(&self.store, &self.volumes, &self.settings);
+        self.claims.set_moves(of_moves);
         turn.effects
             .extend(self.claims.take_unsent().map(Effect::Claim));
         if self.session.is_subscribed() {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{Agent, Disk, Instance, Workload};
 use crate::placement::Constraints;
 use crate::spec::{Resources, Task};
-use crate::{MoveId, VolumeId};
+use crate::{MoveId, Timestamp, VolumeId};
 
 /// A move that a user has begun. The user's command copies the data, while the scheduler keeps the instance stopped.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -18,6 +18,8 @@ pub struct VolumeMove {
     pub id: MoveId,
     /// The ID of the destination.
     pub to: AgentId,
+    /// The time of its start.
+    pub since: Timestamp,
     /// Its progress.
     pub stage: MoveStage,
     /// The new volumes, once an offer has had room for them. No task gets them before the move is finished.

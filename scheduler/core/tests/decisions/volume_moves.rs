@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use messages::v1::TaskState;
+use model::claims::AgentSet;
 use scheduler_core::request::{Answer, Change, MoveStep, Request};
 use scheduler_core::spec::{Constraint, Job, Kind, Operator, Spec};
 use scheduler_core::state::{Instance, MoveStage, Obstacle, Outcome, RunResult, VolumeMove};
@@ -153,7 +154,17 @@ fn a_destination_without_room_or_against_a_constraint_is_refused_and_nothing_sto
         cluster.deploy(put("db", pinned(database("db", 1), "a1")));
         let db = cluster.workload("db");
         assert_eq!(db.misplaced(&db.spec().task).len(), 1);
-        assert!(refusal(cluster).contains("a1 is too full"));
+
+        // The master may preempt a batch for this claim, but no service.
+        let (running, mover) = (cluster.running.clone(), Mover::begin(cluster, "db"));
+        let claims = cluster.claims.claims.values();
+        let claims: Vec<_> = claims.map(|it| (&it.agents, it.urgent)).collect();
+        assert_eq!(claims, [(&AgentSet::Only(["a1".into()].into()), true)]);
+        cluster.pass(40);
+        let reason = mover.step(cluster, MoveStep::Stop).unwrap_err();
+        assert!(reason.to_string().contains("a1 is too full"), "{reason}");
+        assert_eq!((&cluster.running, cluster.volumes().len()), (&running, 1));
+        assert!(cluster.claims.claims.is_empty());
     });
 }
 

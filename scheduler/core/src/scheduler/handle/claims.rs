@@ -9,14 +9,16 @@ use model::claims::{AgentSet, Claim, ClaimReport};
 use model::{AgentId, Quantities, Role, Scalar};
 
 use super::launches::check_proxy;
-use crate::Timestamp;
 use crate::placement::{Placing, has_disks, has_fixed_ports, scalars, shortage, volume_of};
 use crate::plan::{Launch, Plan, on_volumes};
 use crate::scheduler::parts::claims::{ON_VOLUMES, WorkloadClaims};
-use crate::scheduler::parts::{Agents, Failures, KnownAgent, ListState, OpenClaims, Ports, Store};
+use crate::scheduler::parts::{
+    Agents, Failures, KnownAgent, ListState, OpenClaims, Ports, Settings, Store, Volumes,
+};
 use crate::scheduler::situation::fit::{Fit, growth};
 use crate::spec::{HostPort, Operator, Resources, Task};
 use crate::state::{Agent, Obstacle, Revision};
+use crate::{InstanceId, Timestamp};
 
 /// Time for which a launch waits for ordinary offers. The master keeps the place of an ended task for longer.
 const CLAIM_DELAY: Duration = Duration::from_secs(1);
@@ -232,6 +234,22 @@ pub(crate) fn for_discarded(store: &Store, agents: &Agents, role: &Role) -> Opti
     claim.count = u32::try_from(holders.len()).ok().filter(|it| *it > 0)?;
     (claim.agents, claim.distinct) = (AgentSet::Only(holders), true);
     Some(claim)
+}
+
+/// Returns a claim for each move that waits for room on its destination, by the ID of its instance.
+pub(crate) fn for_moves(
+    store: &Store,
+    volumes: &Volumes,
+    settings: &Settings,
+) -> Vec<(InstanceId, Claim)> {
+    let moving = store.instances_of(volumes.preparing()).into_iter();
+    let claims = moving.filter_map(|(workload, instance)| {
+        let (to, task) = (instance.awaited_destination()?, &workload.spec().task);
+        let mut claim = Claim::new(settings.role_of(store, &workload.name), needs_of(task));
+        (claim.agents, claim.urgent) = (AgentSet::Only([to.clone()].into()), true);
+        accepts_unreserved(task).then(|| (instance.id.clone(), claim))
+    });
+    claims.collect()
 }
 
 /// Records the status of each claim with its workload.

@@ -31,6 +31,11 @@ use crate::{InstanceId, MoveId, Name, Timestamp, VolumeId};
 
 /// Time after a command's latest request at which its move counts as interrupted. A new leader starts it again.
 const MOVE_LEASE: Duration = Duration::from_secs(60);
+/// Time for which a move claims room on a full destination, where batches may make way.
+const ROOM_TIMEOUT: Duration = Duration::from_secs(20);
+/// Number of task IDs that a move skips. A state from before the move may be restored, and must not give a task on the
+/// old copy the ID of one on the destination.
+const SKIPPED_LAUNCHES: u32 = 10_000;
 
 pub(crate) struct VolumeMover<'a> {
     pub(crate) store: &'a mut Store,
@@ -90,6 +95,7 @@ impl VolumeMover<'_> {
         let begun = VolumeMove {
             id: turn.env.uuid().to_string().into(),
             to,
+            since: turn.now,
             stage: MoveStage::Preparing,
             copy: None,
         };
@@ -156,6 +162,7 @@ impl VolumeMover<'_> {
             has_data: true,
             // Earlier lists of agents may lack the new volumes.
             staged: turn.now,
+            launches: instance.launches.saturating_add(SKIPPED_LAUNCHES),
             volume_move: None,
             ..instance.clone()
         };
@@ -197,13 +204,14 @@ impl VolumeMover<'_> {
     }
 
     /// Refuses the moves for which a new list of agents shows no room.
-    pub(crate) fn agents_listed(&mut self) {
+    pub(crate) fn agents_listed(&mut self, now: Timestamp) {
         if self.agents.list_state() != ListState::Available {
             return;
         }
         for (workload, instance) in self.store.instances_of(self.volumes.preparing()) {
             let to = instance.awaited_destination();
-            if let Some(reason) = to.and_then(|to| self.why_no_room(&workload, &instance, to)) {
+            if let Some(reason) = to.and_then(|to| self.why_no_room(&workload, &instance, to, now))
+            {
                 self.edit(&workload.name, &instance.id, |it| {
                     it.stage = MoveStage::Refused(reason);
                 });
@@ -211,7 +219,13 @@ impl VolumeMover<'_> {
         }
     }
 
-    fn why_no_room(&self, workload: &Workload, moving: &Instance, to: &AgentId) -> Option<String> {
+    fn why_no_room(
+        &self,
+        workload: &Workload,
+        moving: &Instance,
+        to: &AgentId,
+        now: Timestamp,
+    ) -> Option<String> {
         let Some(known) = self.agents.get(to) else {
             return Some("the master does not list that agent".to_owned());
         };
@@ -233,7 +247,12 @@ impl VolumeMover<'_> {
         if known.total().filter_map(volume_of).any(is_discarded) {
             return None;
         }
-        let missing = shortage(task, &known.resources.as_ref()?.free.allocatable_to(&role))?;
+        let (resources, since) = (
+            known.resources.as_ref()?,
+            moving.volume_move.as_ref()?.since,
+        );
+        let is_final = now >= since + ROOM_TIMEOUT || shortage(task, &resources.total).is_some();
+        let missing = shortage(task, &resources.free.allocatable_to(&role)).filter(|_| is_final)?;
         Some(format!(
             "{host} is too full to give it {}",
             lacking(task, missing)

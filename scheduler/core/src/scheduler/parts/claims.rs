@@ -1,15 +1,18 @@
 //! The claims of the workloads that wait for room. The master makes room for them among other frameworks' tasks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
 use model::Quantities;
 use model::claims::{AgentSet, Claim, Claims, MAX_CLAIMS};
 
-use crate::Name;
+use crate::{InstanceId, Name};
 
 /// The ending of the name of a claim for instances on their volumes.
 pub(crate) const ON_VOLUMES: &str = "@volumes";
+
+/// The ending of the name of a claim for the destination of a move.
+const MOVE: &str = "@move";
 
 /// The name of the claim for discarded volumes. No workload can have it.
 const DISCARDED: &str = "@discarded";
@@ -22,6 +25,8 @@ pub(crate) struct OpenClaims {
     claims: Claims,
     /// The needs of each per-agent service.
     per_agent: BTreeMap<Name, Quantities>,
+    /// The names of the claims of moves.
+    moves: BTreeSet<String>,
     is_unsent: bool,
 }
 
@@ -53,6 +58,18 @@ impl OpenClaims {
     /// Sets the claim on the agents that have discarded volumes.
     pub(crate) fn set_discarded(&mut self, claim: Option<Claim>) {
         self.replace(DISCARDED.to_owned(), claim);
+    }
+
+    /// Replaces the claims of all moves.
+    pub(crate) fn set_moves(&mut self, claims: Vec<(InstanceId, Claim)>) {
+        let mut ended = mem::take(&mut self.moves);
+        for (id, claim) in claims {
+            let key = format!("{id}{MOVE}");
+            ended.remove(&key);
+            self.moves.insert(key.clone());
+            self.replace(key, Some(claim));
+        }
+        ended.into_iter().for_each(|key| self.replace(key, None));
     }
 
     fn replace(&mut self, key: String, claim: Option<Claim>) {

@@ -64,6 +64,12 @@ fn the_exports_of_e5749981_open_and_survive_packing() {
     );
 }
 
+fn gunzip(bytes: &[u8]) -> Option<Vec<u8>> {
+    let mut plain = Vec::new();
+    GzDecoder::new(bytes).read_to_end(&mut plain).ok()?;
+    Some(plain)
+}
+
 #[test]
 fn a_cut_off_or_damaged_archive_is_refused() {
     // gzip's checksum doesn't cover its own header.
@@ -74,7 +80,10 @@ fn a_cut_off_or_damaged_archive_is_refused() {
         assert_refused(open(&bytes[..place]), "cut off");
         let mut damaged = bytes.clone();
         damaged[place] ^= 0xff;
-        assert_refused(open(&damaged), "nothing was changed");
+        // Within a run of zeros, another distance of deflate stands for the same bytes.
+        if gunzip(&damaged) != gunzip(&bytes) {
+            assert_refused(open(&damaged), "nothing was changed");
+        }
     }
 }
 
