@@ -75,7 +75,7 @@ pub(super) fn record_hardware(machine: &Machine) -> Result<()> {
         mac_address: mac_addresses(Some(machine.address))?.pop(),
     };
     let text = serde_json::to_string(&hardware)?;
-    File::public(config::kept(HARDWARE_FILE), text).write()?;
+    File::secret(config::kept(HARDWARE_FILE), text).write()?;
     Ok(())
 }
 
