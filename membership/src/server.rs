@@ -430,7 +430,11 @@ for (responder, peer) in std::mem::take(&mut actor.calls).into_values() {
                     }
                 });
             }
-            Effect::RestartZooKeeper => {
+            Effect::RestartZooKeeper(deadline) if context.with_env(|env| env.now > deadline) => {
+                let error = "its turn has passed while the roster was being stored".to_owned();
+                self.feed(Input::ZooKeeperRestarted(Err(error)), context);
+            }
+            Effect::RestartZooKeeper(_) => {
                 context.run(self.host.restart_zookeeper(), |actor, it, context| {
                     actor.feed(Input::ZooKeeperRestarted(it), context);
                 });

@@ -95,8 +95,9 @@ pub enum Effect {
     /// Ask the ZooKeepers of these servers, each with whether its certificate has expired, and report
     /// [`Input::ZooKeepersProbed`].
     ProbeZooKeepers(Vec<(Ipv4Addr, bool)>),
-    /// Restart this machine's ZooKeeper, and report [`Input::ZooKeeperRestarted`].
-    RestartZooKeeper,
+    /// Restart this machine's ZooKeeper, and report [`Input::ZooKeeperRestarted`]. After this time of [`Env::now`],
+    /// report an error instead: a slow write has held the effect up, and the other ZooKeepers may have gone since.
+    RestartZooKeeper(Duration),
     /// Stop this machine's master, scheduler and ZooKeeper for good, since other servers have taken their place.
     StepDown,
 }

@@ -106,7 +106,7 @@ impl ZooKeeperRestart {
             && serving.len() == dependable;
         if dependable >= roster.majority() || all_have_expired {
             info!("restarting ZooKeeper for its new certificate");
-            effects.push(Effect::RestartZooKeeper);
+            effects.push(Effect::RestartZooKeeper(env.now + ROUND_TIMEOUT));
             *self = Self::Restarting;
         } else {
             self.pause(env);

@@ -55,7 +55,7 @@ pub struct TrueMachine {
     pub dropped: BTreeSet<Secret>,
 }
 
-#[derive(Default)]
+#[derive(Debug, Clone, Default)]
 pub struct ZooKeeper {
     /// The certificate that it has read at its start.
     pub certificate: Option<Range<Duration>>,
@@ -189,13 +189,15 @@ impl Truth {
         let is_usable = servers().any(|(_, it)| {
             it.zookeeper.serves(now) && it.is_valid(it.zookeeper.certificate.as_ref(), now)
         });
+        let state = |(_, it): (_, &TrueMachine)| (it.wall_time(now), it.zookeeper.clone());
+        let states: Vec<_> = servers().map(state).collect();
         self.note(if is_usable {
             "restart of ZooKeeper"
         } else {
             "restart of an expired ZooKeeper"
         });
         self.check(MAJORITY, others >= self.majority() || !is_usable, || {
-            format!("{address} restarts beside {others} others")
+            format!("{address} restarts beside {others} others: {states:?}")
         });
     }
 }
