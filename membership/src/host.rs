@@ -33,7 +33,8 @@ pub trait Host: Send {
     fn step_down(&self) -> Work;
 
     /// Returns whether the ZooKeeper of a server is part of its ensemble. One whose certificate has expired can't be asked,
-    /// but still votes, so an open port counts.
+    /// but still votes, so an open port counts. If that one answers after all, the report of its expiry is outdated, and
+    /// it doesn't count.
     fn zookeeper_serves(
         &self,
         server: Ipv4Addr,

@@ -134,9 +134,6 @@ impl Host for System {
         server: Ipv4Addr,
         has_expired: bool,
     ) -> LocalBoxFuture<'static, bool> {
-        if has_expired {
-            return self.accepts(server, CLIENT_PORT);
-        }
         let node = self.node.clone();
         let has_role = async move {
             let mut socket = node
@@ -150,7 +147,14 @@ impl Host for System {
             let _ = socket.take(MAX_STATE_BYTES).read_to_end(&mut text).await;
             Some(String::from_utf8_lossy(&text).contains("Mode: "))
         };
-        Box::pin(async { timeout(STATE_TIMEOUT, has_role).await == Ok(Some(true)) })
+        Box::pin(async move {
+            let has_role = timeout(STATE_TIMEOUT, has_role).await == Ok(Some(true));
+            if has_expired {
+                !has_role && accepts(server, CLIENT_PORT).await
+            } else {
+                has_role
+            }
+        })
     }
 
     fn accepts(&self, address: Ipv4Addr, port: u16) -> LocalBoxFuture<'static, bool> {

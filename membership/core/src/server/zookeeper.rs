@@ -103,6 +103,7 @@ impl ZooKeeperRestart {
         let all_have_expired = has_expired(local, env)
             && heard.iter().all(|it| it.1.has_expired_zookeeper)
             && heard.len() + 1 >= roster.majority()
+            && dependable == heard.len()
             && serving.len() == dependable;
         if dependable >= roster.majority() || all_have_expired {
             info!("restarting ZooKeeper for its new certificate");

@@ -221,9 +221,15 @@ impl Host for FakeHost {
     }
 
     /// Reaches each ZooKeeper, also beside a `mesos-membership` that is cut off.
-    fn zookeeper_serves(&self, server: Ipv4Addr, _: bool) -> Pin<Box<dyn Future<Output = bool>>> {
+    fn zookeeper_serves(
+        &self,
+        server: Ipv4Addr,
+        has_expired: bool,
+    ) -> Pin<Box<dyn Future<Output = bool>>> {
         let truth = self.truth.lock();
-        let serves = truth.machines[&server].zookeeper.serves(truth.now)
+        let (own, now) = (&truth.machines[&server], truth.now);
+        let is_outdated = has_expired && own.is_valid(own.zookeeper.certificate.as_ref(), now);
+        let serves = own.zookeeper.serves(now) && !is_outdated
             || truth.bug == Some(Bug::TrustsEveryZooKeeper);
         Box::pin(async move {
             sleep(DISK_DELAY).await;
