@@ -7,9 +7,9 @@ use std::sync::Arc;
 use runtime_core::{LocalMessage, Message, MessageSet, MessageVisitor, Pid};
 
 use crate::context::Context;
-use crate::inspect::drops::Reason;
 use crate::links::ExitReason;
 use crate::mailbox::{Body, Declared};
+use crate::observe::inspect::drops::Reason;
 use crate::request::Request;
 
 /// A deterministic state machine that handles one event at a time. It meets the world only

@@ -16,15 +16,15 @@ use uuid::Uuid;
 
 use crate::actor::Actor;
 use crate::handle::Handle;
-use crate::inspect::activity::Pending;
-use crate::inspect::waiting::name_of;
 use crate::limits::MAX_DELAY;
 use crate::links::LinkScope;
 use crate::mailbox::{Event, Mailbox};
-use crate::mark;
 use crate::metrics::Metrics;
 use crate::node::{Node, Placement, SpawnError, random_uuid};
-use crate::recorder::Notes;
+use crate::observe::inspect::activity::Pending;
+use crate::observe::inspect::waiting::name_of;
+use crate::observe::mark;
+use crate::observe::recorder::Notes;
 
 /// A closure over an actor.
 pub(crate) type Call<A> = Box<dyn FnOnce(&mut A, &mut Context<'_, A>) + Send>;

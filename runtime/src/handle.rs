@@ -9,9 +9,9 @@ use runtime_core::{LocalMessage, Pid};
 use crate::actor::Actor;
 use crate::address::Address;
 use crate::context::{Call, Context};
-use crate::inspect::waiting::name_of;
 use crate::links::ExitReason;
 use crate::mailbox::{Event, Mailbox};
+use crate::observe::inspect::waiting::name_of;
 
 /// A reference to an actor of this process, by which async code and other threads reach it.
 ///

@@ -12,13 +12,13 @@ use tracing::{debug, error, warn};
 use crate::actor::{Actor, Declaration};
 use crate::context::{Call, Context, Core};
 use crate::handle::Handle;
-use crate::inspect::drops::Reason;
-use crate::inspect::waiting::{Kind, Waiting};
 use crate::links::ExitReason;
 use crate::mailbox::{Body, Event, Mailbox};
-use crate::mark::{self, Mark};
 use crate::node::{Node, Placement, SpawnError};
-use crate::recorder::Handling;
+use crate::observe::inspect::drops::Reason;
+use crate::observe::inspect::waiting::{Kind, Waiting};
+use crate::observe::mark::{self, Mark};
+use crate::observe::recorder::Handling;
 
 /// Capacity of actix's mailbox. It only affects `try_send`, which is not used.
 const ACTIX_CAPACITY: usize = 0;

@@ -75,22 +75,16 @@ mod handle;
 mod host;
 #[cfg(feature = "http")]
 pub mod http;
-pub mod inspect;
-#[cfg(feature = "http")]
-mod introspection;
 pub mod limits;
 mod links;
 mod mailbox;
-mod mark;
 pub mod metrics;
 mod network;
 mod node;
+mod observe;
 pub mod open_files;
-#[cfg(feature = "http")]
-mod page;
 mod peer;
 mod platform;
-mod recorder;
 mod request;
 mod server;
 mod supervisor;
@@ -98,8 +92,6 @@ mod sync;
 pub mod system;
 #[cfg_attr(not(feature = "tls"), path = "tls/absent.rs")]
 pub mod tls;
-#[cfg(feature = "http")]
-mod trace;
 mod wait;
 mod world;
 
@@ -113,8 +105,13 @@ pub use handle::Handle;
 pub use limits::Limits;
 pub use links::ExitReason;
 pub use mailbox::Queued;
-pub use mark::Causes;
 pub use node::{Node, NodeConfig, NodeError, Placement, SpawnError, run};
+pub use observe::{inspect, mark::Causes};
+#[cfg(feature = "http")]
+pub use observe::{
+    introspection::publish_version,
+    trace::{TRACE_REPORT, Trace},
+};
 pub use request::{AskError, Request};
 pub use runtime_core::{
     ActorId, Codec, DecodeError, EncodeError, Env, LocalMessage, Message, MessageSet,
@@ -125,8 +122,3 @@ pub use supervisor::{Restarts, Supervised};
 pub use tokio::time::Instant;
 pub use uuid::Uuid;
 pub use world::{Socket, World};
-#[cfg(feature = "http")]
-pub use {
-    introspection::publish_version,
-    trace::{TRACE_REPORT, Trace},
-};

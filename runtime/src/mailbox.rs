@@ -15,11 +15,11 @@ use bytes::Bytes;
 use runtime_core::{Codec, Pid};
 use tokio::sync::SetOnce;
 
-use crate::inspect::activity::Activity;
-use crate::inspect::waiting::{Kind, Waiting};
 use crate::limits::Limits;
 use crate::links::{ExitReason, Links};
-use crate::mark::Marker;
+use crate::observe::inspect::activity::Activity;
+use crate::observe::inspect::waiting::{Kind, Waiting};
+use crate::observe::mark::Marker;
 use crate::sync::lock;
 
 /// An event for an actor.

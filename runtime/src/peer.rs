@@ -20,15 +20,15 @@ use tracing::{info, warn};
 
 use self::connection::{Peer, State};
 pub use self::view::PeerView;
-use crate::inspect::drops::{Drops, Reason};
-use crate::inspect::flows::{Flows, Place};
 use crate::limits::{FAIR_SHARE, Limits};
 use crate::links::remote::{LINKS, Link, LinkingNodes};
 use crate::links::{ExitReason, LinkScope};
 use crate::mailbox::Mailbox;
-use crate::mark::Mark;
 use crate::metrics::Counter;
 use crate::node::{Ports, Threads};
+use crate::observe::inspect::drops::{Drops, Reason};
+use crate::observe::inspect::flows::{Flows, Place};
+use crate::observe::mark::Mark;
 use crate::open_files;
 use crate::platform::Platform;
 use crate::server::places::Places;

@@ -107,8 +107,8 @@ async fn start(config: NodeConfig) -> Result<Node, NodeError> {
     }
     #[cfg(feature = "http")]
     {
-        crate::introspection::install(&node);
-        crate::page::install(&node);
+        crate::observe::introspection::install(&node);
+        crate::observe::page::install(&node);
     }
     serve(&node, listener, threads, Scope::All).map_err(listen_error)?;
     Ok(node)

@@ -8,23 +8,23 @@ use std::sync::Arc;
 
 use crate::metrics::registry::{Registry, Unpublished};
 use crate::node::Ports;
+use crate::observe::recorder::Recorder;
 use crate::platform::{Machine, Platform};
-use crate::recorder::Recorder;
 use crate::server::Scope;
 use crate::world::Listener;
 use crate::{Limits, Node, Start};
 
 pub mod inspect {
-    pub use crate::inspect::activity::{Activity, Handled, Pending, Slowest};
-    pub use crate::inspect::drops::{Dropped, Drops, Reason};
-    pub use crate::inspect::flows::{Flow, Flows, Place};
-    pub use crate::inspect::waiting::{Kind, Waiting, name_of};
     pub use crate::mailbox::{Declared, Mailbox, Queued};
+    pub use crate::observe::inspect::activity::{Activity, Handled, Pending, Slowest};
+    pub use crate::observe::inspect::drops::{Dropped, Drops, Reason};
+    pub use crate::observe::inspect::flows::{Flow, Flows, Place};
+    pub use crate::observe::inspect::waiting::{Kind, Waiting, name_of};
     pub use crate::peer::{PeerView, Peers};
 }
 
 pub mod mark {
-    pub use crate::mark::{Causes, Mark, Sampler, current, replace, within};
+    pub use crate::observe::mark::{Causes, Mark, Sampler, current, replace, within};
 }
 
 pub mod metrics {
@@ -49,7 +49,7 @@ pub mod sync {
 }
 
 pub mod trace {
-    pub use crate::recorder::{Handling, Notes, Recorder};
+    pub use crate::observe::recorder::{Handling, Notes, Recorder};
 }
 
 /// The configuration of a node that takes nothing but plain messages.

@@ -12,8 +12,8 @@ use super::stream::Streams;
 use super::{Access, Published, Request, Response, Settings};
 use crate::metrics::Metrics;
 use crate::node::{Node, NodeConfig};
+use crate::observe::trace::tracer::Tracer;
 use crate::sync::write;
-use crate::trace::tracer::Tracer;
 
 pub(crate) struct HttpState {
     /// The actor that paths without an actor's name belong to.

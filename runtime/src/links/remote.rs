@@ -13,9 +13,9 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
 use super::ExitReason;
-use crate::inspect::drops::Reason;
 use crate::mailbox::Mailbox;
 use crate::node::Node;
+use crate::observe::inspect::drops::Reason;
 use crate::sync::lock;
 
 /// The actor ID that a node uses as the sender of [`Link`] messages.

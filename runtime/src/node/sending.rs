@@ -10,9 +10,9 @@ use tracing::warn;
 
 use super::Node;
 use crate::filter::Mail;
-use crate::inspect::drops::Reason;
-use crate::inspect::waiting::{Kind, Waiting};
 use crate::mailbox::{Body, Event, Mailbox};
+use crate::observe::inspect::drops::Reason;
+use crate::observe::inspect::waiting::{Kind, Waiting};
 
 /// Polling interval while a mailbox is full.
 const MAILBOX_POLL_INTERVAL: Duration = Duration::from_millis(1);

@@ -16,11 +16,11 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{Instant, timeout, timeout_at};
 use tracing::debug;
 
-use crate::inspect::drops::Reason;
 use crate::links::remote::{RemoteLinks, is_link_message};
 use crate::mailbox::{Body, Mailbox};
-use crate::mark::{self, Mark};
 use crate::node::Node;
+use crate::observe::inspect::drops::Reason;
+use crate::observe::mark::{self, Mark};
 use crate::platform::Transport;
 use crate::server::places::{Place, Use};
 

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::inspect::activity::Activity;
-use crate::inspect::waiting::Waiting;
 use crate::mailbox::Mailbox;
+use crate::observe::inspect::activity::Activity;
+use crate::observe::inspect::waiting::Waiting;
 use serde_json::{Value, json};
 
 use crate::http::{Request, Response};

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use crate::mark::{self, Mark, Sampler};
+use crate::observe::mark::{self, Mark, Sampler};
 use crate::sync::lock;
 use indexmap::IndexMap;
 use runtime_core::Pid;
@@ -15,8 +15,8 @@ use tokio::time::Instant;
 
 use super::event::{self, Subject, TraceEvent, event_id, trace_id};
 use crate::filter::Pattern;
-use crate::inspect::{TraceList, TraceSummary};
 use crate::metrics::{Counter, Metrics};
+use crate::observe::inspect::{TraceList, TraceSummary};
 
 /// Maximum number of events that a node keeps. The oldest are dropped.
 pub(crate) const MAX_EVENTS: usize = 10_000;

@@ -12,9 +12,9 @@ use std::net::SocketAddr;
 use serde::{Deserialize, Serialize};
 
 pub use self::drops::Dropped;
-pub use crate::peer::PeerView;
 #[cfg(feature = "http")]
-pub use crate::trace::waterfall::{Phase, Row, Share, Span, Waterfall};
+pub use crate::observe::trace::waterfall::{Phase, Row, Share, Span, Waterfall};
+pub use crate::peer::PeerView;
 
 /// The response of `/__actors__/data`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use runtime_core::Pid;
 
-use crate::inspect::flows::{Flows, Place};
-use crate::inspect::waiting::{Kind, Waiting};
+use crate::observe::inspect::flows::{Flows, Place};
+use crate::observe::inspect::waiting::{Kind, Waiting};
 
 /// An actor's work. Times are real ones, also in a simulation, so no actor may see them.
 #[derive(Debug, Default)]

@@ -3,9 +3,9 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use crate::inspect::waiting::Kind;
-use crate::mark::{self, Causes, Mark};
-use crate::recorder::Notes;
+use crate::observe::inspect::waiting::Kind;
+use crate::observe::mark::{self, Causes, Mark};
+use crate::observe::recorder::Notes;
 use crate::{Actor, Context, Node};
 use runtime_core::Pid;
 

@@ -5,10 +5,10 @@ use std::time::Instant;
 
 use runtime_core::Pid;
 
-use crate::inspect::drops::Reason;
-use crate::inspect::waiting::Waiting;
-use crate::mark::{Mark, Sampler};
 use crate::node::Node;
+use crate::observe::inspect::drops::Reason;
+use crate::observe::inspect::waiting::Waiting;
+use crate::observe::mark::{Mark, Sampler};
 
 /// Records the events that its [`Sampler`] has marked. It sees no others.
 pub trait Recorder: Sampler {

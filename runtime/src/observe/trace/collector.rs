@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::inspect::waiting::Kind;
-use crate::mark::{self, Mark};
+use crate::observe::inspect::waiting::Kind;
+use crate::observe::mark::{self, Mark};
 use crate::{Actor, Context, Declaration, Node, Placement};
 use runtime_core::Pid;
 use serde::{Deserialize, Serialize};

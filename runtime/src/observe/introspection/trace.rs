@@ -5,7 +5,7 @@ use serde_json::json;
 use crate::filter::Pattern;
 use crate::http::{Method, Request, Response};
 use crate::node::Node;
-use crate::trace::tracer::{Beginning, MAX_EVENTS};
+use crate::observe::trace::tracer::{Beginning, MAX_EVENTS};
 
 pub(super) fn trace(node: &Node, request: &Request) -> Response {
     let tracer = &node.inner.http.tracer;
@@ -25,7 +25,7 @@ pub(super) fn trace(node: &Node, request: &Request) -> Response {
             "events": tracer.events(request.query("trace")),
         })),
         "start" => {
-            let duration = match crate::trace::duration(request) {
+            let duration = match crate::observe::trace::duration(request) {
                 Ok(duration) => duration,
                 Err(refusal) => return refusal,
             };
@@ -40,7 +40,7 @@ pub(super) fn trace(node: &Node, request: &Request) -> Response {
                 pattern = pattern.to(to);
             }
             tracer.clear();
-            crate::trace::start(node, tracer, Beginning::Messages(pattern), duration);
+            crate::observe::trace::start(node, tracer, Beginning::Messages(pattern), duration);
             Response::json(&json!({"on": true, "seconds": duration.as_secs_f64()}))
         }
         "stop" => {

@@ -19,10 +19,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::Node;
-use crate::inspect::drops::Reason;
-use crate::inspect::waiting::Kind;
-use crate::mark::Mark;
-use crate::recorder::{Handling, Recorder};
+use crate::observe::inspect::drops::Reason;
+use crate::observe::inspect::waiting::Kind;
+use crate::observe::mark::Mark;
+use crate::observe::recorder::{Handling, Recorder};
 use rand::Rng as _;
 use runtime_core::Pid;
 use runtime_core::units::parse_duration;

@@ -120,7 +120,7 @@ mod tests {
     use std::collections::{HashMap, HashSet};
 
     use super::*;
-    use crate::trace::waterfall::tests::round_trip;
+    use crate::observe::trace::waterfall::tests::round_trip;
 
     #[test]
     fn slices_of_a_thread_do_not_overlap() {

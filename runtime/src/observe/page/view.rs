@@ -4,12 +4,14 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use crate::inspect::activity::Activity;
-use crate::inspect::flows::{Flow, Place};
 use crate::mailbox::Mailbox;
+use crate::observe::inspect::activity::Activity;
+use crate::observe::inspect::flows::{Flow, Place};
 
-use crate::inspect::{ActorView, EventView, FlowView, NodeView, Party, WaitKind, WaitView};
 use crate::node::Node;
+use crate::observe::inspect::{
+    ActorView, EventView, FlowView, NodeView, Party, WaitKind, WaitView,
+};
 
 /// Maximum number of actors in a view.
 const MAX_ACTORS: usize = 200;

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use runtime_core::Pid;
 
-use crate::mark::Mark;
+use crate::observe::mark::Mark;
 
 /// The description of an event that waits in a mailbox or is being handled.
 #[derive(Debug, Clone)]

@@ -6,10 +6,10 @@ use serde_json::json;
 
 use crate::filter::Pattern;
 use crate::http::{Help, Method, Published, Request, Response};
-use crate::inspect::Waterfall;
 use crate::node::Node;
-use crate::trace::tracer::Beginning;
-use crate::trace::{self, export};
+use crate::observe::inspect::Waterfall;
+use crate::observe::trace::tracer::Beginning;
+use crate::observe::trace::{self, export};
 
 /// The first segment of all paths.
 const ID: &str = "__actors__";
@@ -20,12 +20,12 @@ const CONTENT_POLICY: &str = "default-src 'self'; img-src data:; frame-ancestors
 /// The page's files: path, media type and content.
 #[rustfmt::skip]
 const FILES: &[(&str, &str, &str)] = &[
-    ("", "text/html; charset=utf-8", include_str!("../assets/actors.html")),
-    ("actors.css", "text/css; charset=utf-8", include_str!("../assets/actors.css")),
-    ("actors.js", SCRIPT, include_str!("../assets/actors.js")),
-    ("common.js", SCRIPT, include_str!("../assets/common.js")),
-    ("flows.js", SCRIPT, include_str!("../assets/flows.js")),
-    ("traces.js", SCRIPT, include_str!("../assets/traces.js")),
+    ("", "text/html; charset=utf-8", include_str!("../../assets/actors.html")),
+    ("actors.css", "text/css; charset=utf-8", include_str!("../../assets/actors.css")),
+    ("actors.js", SCRIPT, include_str!("../../assets/actors.js")),
+    ("common.js", SCRIPT, include_str!("../../assets/common.js")),
+    ("flows.js", SCRIPT, include_str!("../../assets/flows.js")),
+    ("traces.js", SCRIPT, include_str!("../../assets/traces.js")),
 ];
 
 /// Adds the page and its data to a node.

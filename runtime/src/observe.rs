@@ -1,0 +1,13 @@
+//! The means to watch a node: counters of its actors, traces of its messages, and the endpoints that show both.
+//!
+//! Nothing here changes which messages arrive, or in which order.
+
+pub mod inspect;
+#[cfg(feature = "http")]
+pub(crate) mod introspection;
+pub(crate) mod mark;
+#[cfg(feature = "http")]
+pub(crate) mod page;
+pub(crate) mod recorder;
+#[cfg(feature = "http")]
+pub(crate) mod trace;
