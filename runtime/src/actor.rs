@@ -2,15 +2,13 @@
 
 use std::any::Any;
 use std::collections::HashMap;
-use std::sync::Arc;
 
 use runtime_core::{LocalMessage, Message, MessageSet, MessageVisitor, Pid};
 
 use crate::context::Context;
 use crate::links::ExitReason;
 use crate::mailbox::{Body, Declared};
-use crate::observe::inspect::drops::Reason;
-use crate::request::Request;
+use crate::observe::Reason;
 
 /// A deterministic state machine that handles one event at a time. It meets the world only
 /// through its [`Context`]: no clock, socket, thread, file, environment variable or random number
@@ -142,23 +140,6 @@ impl<A: Actor> Declaration<A> {
             };
             handler(actor, from, message, context);
             Ok(())
-        })
-    }
-
-    /// Handles [requests](Request) of type `R`. The handler returns the response.
-    ///
-    /// Clients such as curl can post the request's JSON to `/<actor>/<name>`, and get the response's JSON.
-    pub fn on_request<R: Request>(
-        &mut self,
-        help: &'static str,
-        handler: impl Fn(&mut A, &Pid, R, &mut Context<'_, A>) -> R::Response + Send + Sync + 'static,
-    ) -> &mut Self {
-        let handler = Arc::new(handler);
-        #[cfg(feature = "http")]
-        self.json_endpoint(help, Arc::clone(&handler));
-        self.on(help, move |actor, from, request: R, context| {
-            let response = handler(actor, from, request, context);
-            context.send(from, response);
         })
     }
 

@@ -1,22 +1,60 @@
 //! Typed addresses, with which the compiler checks what an actor accepts.
 
+use std::cmp::Ordering;
 use std::fmt;
+use std::hash::{Hash, Hasher};
 use std::marker::PhantomData;
 use std::time::Duration;
 
 use runtime_core::{Message, Pid};
 use serde::{Deserialize, Serialize};
 
-use crate::{Actor, AskError, Context, Node, Request};
+use crate::actor::Actor;
+use crate::context::Context;
+use crate::node::Node;
+use crate::request::{AskError, Request};
 
 /// States that the actors behind an [`Address<Self>`] [declare](Actor::declare) the messages `M`.
 ///
-/// Implement it for the actor, or for an empty type that its clients share in its place.
+/// [`accept!`](crate::accept!) implements it together with the declaration. Implement it by hand for an empty type that
+/// clients share in place of an actor of another crate.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` does not accept the message `{M}`",
-    note = "if the actor declares it, add `impl Accepts<{M}> for {Self} {{}}`"
+    note = "declare it with `runtime::accept!`, or add `impl Accepts<{M}> for {Self} {{}}`"
 )]
 pub trait Accepts<M: Message> {}
+
+/// Declares a message in [`Actor::declare`], and implements [`Accepts`] for it, so that the two can't differ.
+///
+/// ```
+/// use runtime::{Actor, Address, Declaration, Node};
+///
+/// #[derive(serde::Serialize, serde::Deserialize)]
+/// struct Deposit(u64);
+/// runtime::message!(Deposit = "example.Deposit");
+///
+/// struct Bank(u64);
+///
+/// impl Actor for Bank {
+///     const KIND: &'static str = "bank";
+///
+///     fn declare(declaration: &mut Declaration<Self>) {
+///         runtime::accept!(Bank, declaration.on::<Deposit>("Adds money.", |bank, _, it, _| bank.0 += it.0));
+///     }
+/// }
+///
+/// fn deposit(node: &Node, bank: &Address<Bank>) {
+///     bank.send_from(node, &node.pid("customer"), Deposit(10));
+/// }
+/// ```
+#[macro_export]
+macro_rules! accept {
+    ($actor:ty, $declaration:ident.$method:ident::<$message:ty> $arguments:tt) => {{
+        #[allow(non_local_definitions)]
+        impl $crate::Accepts<$message> for $actor {}
+        $declaration.$method::<$message> $arguments;
+    }};
+}
 
 /// A [`Pid`] to which only the messages can be sent that `A` [accepts](Accepts). Its serde form is the pid's.
 ///
@@ -125,6 +163,31 @@ impl<A> PartialEq for Address<A> {
 }
 
 impl<A> Eq for Address<A> {}
+
+impl<A> PartialOrd for Address<A> {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl<A> Ord for Address<A> {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.pid.cmp(&other.pid)
+    }
+}
+
+impl<A> Hash for Address<A> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.pid.hash(state);
+    }
+}
+
+/// Writes the pid.
+impl<A> fmt::Display for Address<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(&self.pid, f)
+    }
+}
 
 impl<A> fmt::Debug for Address<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -1,6 +1,7 @@
 //! The context: an actor's only access to the world.
 
-use std::collections::HashMap;
+mod state;
+
 use std::future::poll_fn;
 use std::net::IpAddr;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -10,10 +11,10 @@ use std::time::Duration;
 
 use rand::rngs::StdRng;
 use runtime_core::{ActorId, Env, LocalMessage, Message, MessageSender, MessageSet, Pid};
-use tokio::task::AbortHandle;
 use tokio::time::Instant;
 use uuid::Uuid;
 
+pub(crate) use self::state::{Call, Core};
 use crate::actor::Actor;
 use crate::handle::Handle;
 use crate::limits::MAX_DELAY;
@@ -21,98 +22,11 @@ use crate::links::LinkScope;
 use crate::mailbox::{Event, Mailbox};
 use crate::metrics::Metrics;
 use crate::node::{Node, Placement, SpawnError, random_uuid};
-use crate::observe::inspect::activity::Pending;
-use crate::observe::inspect::waiting::name_of;
-use crate::observe::mark;
-use crate::observe::recorder::Notes;
-
-/// A closure over an actor.
-pub(crate) type Call<A> = Box<dyn FnOnce(&mut A, &mut Context<'_, A>) + Send>;
+use crate::observe::{Notes, Pending, name_of};
 
 /// Identifies a timer, to cancel it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Timer(u64);
-
-/// The state that the host keeps for its actor between events.
-pub(crate) struct Core<A: Actor> {
-    pub(crate) mailbox: Arc<Mailbox>,
-    pub(crate) node: Node,
-    /// Whether the actor has asked to end.
-    is_stopping: bool,
-    /// The longest time for which its end is put off, while it is.
-    stop_delay: Option<Duration>,
-    stop_timer: Option<Timer>,
-    /// The address that the present message came from, if it crossed a connection.
-    pub(crate) peer: Option<IpAddr>,
-    /// Additions to the record of the present event, while it is traced.
-    pub(crate) notes: Option<Box<Notes>>,
-    created: Instant,
-    /// Tasks that wait for a timer or run a call. A timer has a closure to call.
-    tasks: HashMap<u64, (AbortHandle, Option<Call<A>>)>,
-    next_task: u64,
-    rng: Option<Box<StdRng>>,
-}
-
-impl<A: Actor> Core<A> {
-    pub(crate) fn new(mailbox: Arc<Mailbox>, node: Node) -> Self {
-        Self {
-            mailbox,
-            node,
-            is_stopping: false,
-            stop_delay: None,
-            stop_timer: None,
-            peer: None,
-            notes: None,
-            created: Instant::now(),
-            tasks: HashMap::new(),
-            next_task: 0,
-            rng: None,
-        }
-    }
-
-    /// Returns whether the actor ends now.
-    pub(crate) fn stops(&self) -> bool {
-        self.is_stopping && self.stop_delay.is_none()
-    }
-
-    /// Starts a task whose result comes back as an event. Returns its key.
-    fn start(
-        &mut self,
-        pending: Pending,
-        then: Option<Call<A>>,
-        task: impl Future<Output = Event> + 'static,
-    ) -> u64 {
-        let key = self.next_task;
-        self.next_task += 1;
-        self.mailbox
-            .activity(|activity| activity.pending.insert(key, pending));
-        let (mailbox, cause) = (Arc::clone(&self.mailbox), mark::current());
-        let name = pending.name;
-        let task = tokio::task::spawn_local(async move {
-            let event = task.await;
-            mark::within(cause, || mailbox.push(name, event));
-        });
-        self.tasks.insert(key, (task.abort_handle(), then));
-        key
-    }
-
-    /// Forgets a task, which is aborted if it still runs. Returns a timer's closure.
-    pub(crate) fn finish(&mut self, key: u64) -> Option<Call<A>> {
-        let (task, then) = self.tasks.remove(&key)?;
-        task.abort();
-        self.mailbox
-            .activity(|activity| activity.pending.remove(&key));
-        then
-    }
-}
-
-impl<A: Actor> Drop for Core<A> {
-    fn drop(&mut self) {
-        for (task, _) in self.tasks.values() {
-            task.abort();
-        }
-    }
-}
 
 /// The operations that an actor may use: read the clock, draw randomness, send, link, set timers,
 /// spawn and terminate actors, and run calls of its ports.
@@ -189,6 +103,7 @@ impl<'a, A: Actor> Context<'a, A> {
     /// Sends a message. It arrives at most once. While a [link](Self::link) to the receiver lasts, messages arrive
     /// in order and without a gap.
     pub fn send<M: Message>(&self, to: &Pid, message: M) {
+        self.core.close_request(to);
         self.core.node.send(self.me(), to, message);
     }
 
@@ -417,7 +332,7 @@ impl<'a, A: Actor> Context<'a, A> {
         self.start_call(name, true, call, then);
     }
 
-    fn start_call<F>(
+    pub(crate) fn start_call<F>(
         &mut self,
         name: &'static str,
         is_work: bool,
@@ -475,7 +390,8 @@ impl<'a, A: Actor> Context<'a, A> {
         Handle::new(Arc::clone(&self.core.mailbox))
     }
 
-    /// Spawns an actor on this node.
+    /// Spawns a child on this node. It ends when this actor or an ancestor panics under a
+    /// [supervisor](Node::supervise), and otherwise lives on by itself. [`Node::spawn`] spawns an actor that is no child.
     ///
     /// # Errors
     ///
@@ -486,7 +402,8 @@ impl<'a, A: Actor> Context<'a, A> {
         actor: B,
         placement: Placement,
     ) -> Result<Handle<B>, SpawnError> {
-        self.core.node.spawn(id, actor, placement)
+        let ownership = self.core.ownership.of_children();
+        (self.core.node).spawn_owned(id.into(), actor, placement, ownership)
     }
 
     /// Ends an actor of this node before it handles further events.

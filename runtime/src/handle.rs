@@ -11,7 +11,7 @@ use crate::address::Address;
 use crate::context::{Call, Context};
 use crate::links::ExitReason;
 use crate::mailbox::{Event, Mailbox};
-use crate::observe::inspect::waiting::name_of;
+use crate::observe::name_of;
 
 /// A reference to an actor of this process, by which async code and other threads reach it.
 ///
@@ -52,7 +52,8 @@ impl<A: Actor> Handle<A> {
         Address::new(self.pid().clone())
     }
 
-    /// Waits until the actor has ended, and returns the reason, however long ago that was.
+    /// Waits until the actor has ended and is dropped, and returns the reason, however long ago that was. The handle of a
+    /// supervised actor ends with its next panic.
     pub async fn ended(&self) -> ExitReason {
         self.mailbox.ended().await
     }

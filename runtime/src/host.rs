@@ -1,5 +1,6 @@
 //! The actix actor that hosts one of ours.
 
+use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,14 +12,13 @@ use tracing::{debug, error, warn};
 
 use crate::actor::{Actor, Declaration};
 use crate::context::{Call, Context, Core};
+use crate::family::{Family, Ownership};
 use crate::handle::Handle;
 use crate::links::ExitReason;
 use crate::mailbox::{Body, Event, Mailbox};
 use crate::node::{Node, Placement, SpawnError};
-use crate::observe::inspect::drops::Reason;
-use crate::observe::inspect::waiting::{Kind, Waiting};
-use crate::observe::mark::{self, Mark};
-use crate::observe::recorder::Handling;
+use crate::observe::{Handling, Kind, Mark, Reason, Waiting, mark};
+use crate::request::NoResponse;
 
 /// Capacity of actix's mailbox. It only affects `try_send`, which is not used.
 const ACTIX_CAPACITY: usize = 0;
@@ -43,6 +43,16 @@ impl Node {
         actor: A,
         placement: Placement,
     ) -> Result<Handle<A>, SpawnError> {
+        self.spawn_owned(id.into(), actor, placement, Ownership::Free)
+    }
+
+    pub(crate) fn spawn_owned<A: Actor>(
+        &self,
+        id: ActorId,
+        actor: A,
+        placement: Placement,
+        ownership: Ownership,
+    ) -> Result<Handle<A>, SpawnError> {
         let (sender, receiver) = channel::<Host<A>>(ACTIX_CAPACITY);
         let (declaration, declared) = Declaration::of_actor();
         let owns_thread = placement == Placement::OwnThread && self.platform().has_threads();
@@ -55,11 +65,14 @@ impl Node {
         );
         self.register(&mailbox)?;
         let handle = Handle::new(Arc::clone(&mailbox));
-        let node = self.clone();
-        let start = move || {
-            let host = Host::new(actor, declaration, mailbox, node, owns_thread);
-            actix::Context::with_receiver(receiver).run(host);
-        };
+        let core = Core::new(mailbox, self.clone(), ownership);
+        let host = Host::new(actor, declaration, core, owns_thread);
+        host.join_families(&handle.mailbox);
+        if self.is_shutting_down() {
+            // Dropping the host ends the actor.
+            return Ok(handle);
+        }
+        let start = move || _ = actix::Context::with_receiver(receiver).run(host);
         if owns_thread {
             self.run_on_thread(start);
         } else {
@@ -69,11 +82,16 @@ impl Node {
     }
 }
 
-/// Hosts actor `A` on actix.
+/// Hosts actor `A` on actix. A supervised actor keeps its host across restarts.
 struct Host<A: Actor> {
-    actor: A,
+    /// `None` between a panic and the restart.
+    actor: Option<A>,
     core: Core<A>,
     declaration: Declaration<A>,
+    /// Events that have left actix's mailbox while the actor held its own, or awaited its restart.
+    held: VecDeque<Event>,
+    /// Whether an [`Event::Resume`] is on its way.
+    is_resuming: bool,
     /// Whether the thread ends with the actor.
     owns_thread: bool,
     /// Events since the last flush.
@@ -87,18 +105,14 @@ struct Host<A: Actor> {
 }
 
 impl<A: Actor> Host<A> {
-    fn new(
-        actor: A,
-        declaration: Declaration<A>,
-        mailbox: Arc<Mailbox>,
-        node: Node,
-        owns_thread: bool,
-    ) -> Self {
+    fn new(actor: A, declaration: Declaration<A>, core: Core<A>, owns_thread: bool) -> Self {
         Self {
             owns_thread,
-            actor,
-            core: Core::new(mailbox, node),
+            actor: Some(actor),
+            core,
             declaration,
+            held: VecDeque::new(),
+            is_resuming: false,
             unflushed: 0,
             mark: None,
             warned: None,
@@ -106,16 +120,70 @@ impl<A: Actor> Host<A> {
         }
     }
 
+    /// Registers a mailbox of this host with the actors that end it.
+    fn join_families(&self, mailbox: &Arc<Mailbox>) {
+        self.core.ownership.join(mailbox);
+        if !self.owns_thread {
+            Family::add_guest(mailbox);
+        }
+    }
+
+    /// Initializes a new actor. Returns false, as it is not terminated.
+    fn initialize(&mut self) -> bool {
+        self.core.created = tokio::time::Instant::now();
+        if let Some(actor) = &mut self.actor {
+            actor.initialize(&mut Context::new(&mut self.core));
+        }
+        self.flush();
+        false
+    }
+
+    /// Returns whether messages must wait.
+    fn is_holding(&self) -> bool {
+        self.core.holds > 0 || self.actor.is_none()
+    }
+
+    /// Handles or holds an event of actix's mailbox. Returns true if the actor is terminated.
+    fn receive(&mut self, event: Event) -> bool {
+        match event {
+            Event::Terminate => true,
+            Event::Restart(Ok(actor)) => {
+                self.actor = actor.downcast().ok().map(|actor| *actor);
+                self.initialize()
+            }
+            Event::Restart(Err(reason)) => {
+                self.reason = reason;
+                true
+            }
+            Event::Resume => {
+                self.is_resuming = false;
+                let may_resume = !self.is_holding();
+                let event = self.held.pop_front_if(|_| may_resume);
+                event.is_some_and(|event| self.handle(event, 0))
+            }
+            // It was meant for the actor that has panicked.
+            event if self.actor.is_none() && !event.outlives_restart() => false,
+            Event::Timer(_) | Event::Result(_) => self.handle(event, self.held.len()),
+            event if self.is_holding() || !self.held.is_empty() => {
+                self.held.push_back(event);
+                false
+            }
+            event => self.handle(event, 0),
+        }
+    }
+
     /// Handles an event. Returns the reason if the actor does not take it.
     fn dispatch(&mut self, event: Event, waiting: &Waiting) -> Option<Reason> {
         let Self { actor, core, .. } = self;
-        let context = &mut Context::new(core);
+        let (actor, context) = (actor.as_mut()?, &mut Context::new(core));
         match event {
             Event::Message { from, body, peer } => {
                 context.core.peer = peer;
+                context.core.open_request(&from);
                 return self
                     .declaration
                     .handle(&waiting.name, actor, &from, body, context)
+                    .inspect_err(|_| context.core.close_request(&from))
                     .err();
             }
             Event::FromParty { name, message, .. } => {
@@ -141,8 +209,8 @@ impl<A: Actor> Host<A> {
                     call(actor, context);
                 }
             }
-            // `Mailbox::begin` has ended the actor before this event.
-            Event::Terminate => {}
+            // `receive` takes these itself.
+            Event::Terminate | Event::Resume | Event::Restart(_) => {}
         }
         None
     }
@@ -167,7 +235,9 @@ impl<A: Actor> Host<A> {
     fn flush(&mut self) {
         self.unflushed = 0;
         mark::within(self.mark.take(), || {
-            self.actor.flush(&mut Context::new(&mut self.core));
+            if let Some(actor) = &mut self.actor {
+                actor.flush(&mut Context::new(&mut self.core));
+            }
         });
         self.core.notes = None;
     }
@@ -192,25 +262,67 @@ impl<A: Actor> Host<A> {
     fn guard(&mut self, actix: &mut actix::Context<Self>, work: impl FnOnce(&mut Self) -> bool) {
         let run = AssertUnwindSafe(|| {
             let ends = work(self) || self.core.stops();
-            if ends {
-                self.actor.finalize(&mut Context::new(&mut self.core));
+            if ends && let Some(actor) = &mut self.actor {
+                actor.finalize(&mut Context::new(&mut self.core));
             }
             ends
         });
         let ends = mark::within(None, || catch_unwind(run)).unwrap_or_else(|panic| {
             self.reason = ExitReason::of_panic(&*panic);
             error!(actor = %self.core.mailbox.pid.id, "an actor {}", self.reason);
-            true
+            !self.await_restart()
         });
         if ends {
             actix.stop();
+        } else if !self.held.is_empty() && !self.is_holding() && !self.is_resuming {
+            // One event for each turn, so that actix lets the other tasks of the thread run.
+            self.is_resuming = true;
+            self.core.mailbox.signal(Event::Resume);
         }
     }
 
-    /// Handles an event, and keeps the records of introspection. Returns true if the actor is terminated instead.
-    fn handle(&mut self, event: Event) -> bool {
+    /// Ends an actor that has panicked, and keeps its messages for the next one. Returns false if none will come.
+    fn await_restart(&mut self) -> bool {
+        let (node, ownership) = (self.core.node.clone(), self.core.ownership.clone());
+        if !matches!(ownership, Ownership::Head(_)) {
+            return false;
+        }
+        let (_, declared) = Declaration::<A>::of_actor();
+        let Some(successor) = self.core.mailbox.hand_over(declared) else {
+            return false;
+        };
+        node.register_successor(&successor);
+        for asker in self.core.open_requests.take() {
+            let notice = NoResponse(Some(self.reason.clone()));
+            node.send(&successor.pid, &asker, notice);
+        }
+        self.join_families(&successor);
+        self.end_actor();
+        self.core = Core::new(successor, node, ownership);
+        self.held.retain(Event::outlives_restart);
+        self.reason = ExitReason::Stopped;
+        true
+    }
+
+    /// Drops the actor, and then tells everybody who awaits its end.
+    fn end_actor(&mut self) {
+        let actor = self.actor.take();
+        // A panic of its `drop` has been printed, and the others must still be told.
+        let _ = catch_unwind(AssertUnwindSafe(|| drop(actor)));
+        let Core { node, mailbox, .. } = &self.core;
+        node.forget(mailbox);
+        let (links, unhandled) = mailbox.close(&self.reason);
+        for event in &unhandled {
+            node.dropped_at_end(mailbox.pid.id.as_str(), event);
+        }
+        links.tell_exited(mailbox.pid.address, &self.reason);
+    }
+
+    /// Handles the event at this position of the mailbox, and keeps the records of introspection. Returns true if the
+    /// actor is terminated instead.
+    fn handle(&mut self, event: Event, position: usize) -> bool {
         let started = Instant::now();
-        let Some(waiting) = self.core.mailbox.begin(started) else {
+        let Some(waiting) = self.core.mailbox.begin(position, started) else {
             return true;
         };
         let traced = waiting.mark.zip(self.core.node.inner.recorder.as_ref());
@@ -239,7 +351,8 @@ impl<A: Actor> Host<A> {
         }
         self.check_time(waiting.kind, &waiting.name, started, ended);
         self.unflushed += 1;
-        if self.core.mailbox.end(ended, self.unflushed == FLUSH_EVENTS) {
+        let is_flush_due = self.unflushed == FLUSH_EVENTS || self.is_holding();
+        if self.core.mailbox.end(ended, is_flush_due) {
             self.flush();
             let flushed = Instant::now();
             self.core.mailbox.activity(|activity| activity.end(flushed));
@@ -260,24 +373,29 @@ impl<A: Actor> actix::Actor for Host<A> {
     type Context = actix::Context<Self>;
 
     fn started(&mut self, actix: &mut Self::Context) {
-        self.guard(actix, |host| {
-            host.actor.initialize(&mut Context::new(&mut host.core));
-            host.flush();
-            false
-        });
+        if self.owns_thread {
+            self.core.ownership.claim_thread();
+        }
+        self.guard(actix, Self::initialize);
     }
 
-    /// Also runs when the thread's event loop ends, so it must not call the actor.
     fn stopped(&mut self, _: &mut Self::Context) {
-        let Core { node, mailbox, .. } = &self.core;
-        node.forget(mailbox);
-        let (links, unhandled) = mailbox.close(&self.reason);
-        for event in &unhandled {
-            node.dropped_at_end(mailbox.pid.id.as_str(), event);
+        if let Some(guests) = Family::guests().filter(|_| self.owns_thread) {
+            Arbiter::current().spawn(async move {
+                guests.end_members().await;
+                Arbiter::current().stop();
+            });
         }
-        links.tell_exited(mailbox.pid.address, &self.reason);
-        if self.owns_thread {
-            Arbiter::current().stop();
+    }
+}
+
+/// Also runs when the thread's event loop ends or never starts the host, so it calls no method of the actor.
+impl<A: Actor> Drop for Host<A> {
+    fn drop(&mut self) {
+        self.end_actor();
+        if let Ownership::Head(family) = &self.core.ownership {
+            // A family has one host.
+            let _ = family.head_ended.set(self.reason.clone());
         }
     }
 }
@@ -286,7 +404,7 @@ impl<A: Actor> actix::Handler<Event> for Host<A> {
     type Result = ();
 
     fn handle(&mut self, event: Event, actix: &mut Self::Context) {
-        self.guard(actix, |host| host.handle(event));
+        self.guard(actix, |host| host.receive(event));
     }
 }
 

@@ -47,7 +47,9 @@
 //! | --- | --- |
 //! | let the compiler check what an actor accepts | [`Address`] |
 //! | learn that an actor has ended, and why | [`Context::link`], [`Handle::ended`] |
+//! | respond to a request later | [`Declaration::on_request_later`] |
 //! | restart an actor after a panic | [`Node::supervise`] |
+//! | free a node's port and threads | [`Node::shutdown`] |
 //! | send much without loss | [`Context::when_room`], [`Node::room`] |
 //!
 //! # Features
@@ -69,6 +71,7 @@
 mod actor;
 mod address;
 mod context;
+mod family;
 mod filter;
 mod former_paths;
 mod handle;
@@ -85,6 +88,7 @@ mod observe;
 pub mod open_files;
 mod peer;
 mod platform;
+mod reply;
 mod request;
 mod server;
 mod supervisor;
@@ -112,6 +116,7 @@ pub use observe::{
     introspection::publish_version,
     trace::{TRACE_REPORT, Trace},
 };
+pub use reply::Reply;
 pub use request::{AskError, Request};
 pub use runtime_core::{
     ActorId, Codec, DecodeError, EncodeError, Env, LocalMessage, Message, MessageSet,

@@ -81,6 +81,14 @@ impl Links {
         self.linkers.insert(pair, Arc::downgrade(linker));
     }
 
+    /// Removes and returns the links of the linkers that `selects` selects.
+    pub(crate) fn split_off(&mut self, selects: impl Fn(&ActorId) -> bool) -> Self {
+        let all = std::mem::take(&mut self.linkers).into_iter();
+        let (linkers, others) = all.partition(|((linker, _), _)| selects(linker));
+        self.linkers = others;
+        Self { linkers, ..*self }
+    }
+
     /// Returns whether no living actor is linked.
     pub(crate) fn is_empty(&mut self) -> bool {
         self.prune();

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::mem::take;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Instant;
 
 use actix::Recipient;
@@ -17,9 +17,7 @@ use tokio::sync::SetOnce;
 
 use crate::limits::Limits;
 use crate::links::{ExitReason, Links};
-use crate::observe::inspect::activity::Activity;
-use crate::observe::inspect::waiting::{Kind, Waiting};
-use crate::observe::mark::Marker;
+use crate::observe::{Activity, Kind, Marker, Waiting, is_request};
 use crate::sync::lock;
 
 /// An event for an actor.
@@ -51,6 +49,17 @@ pub(crate) enum Event {
     },
     /// A request to end the actor.
     Terminate,
+    /// A [signal](Mailbox::signal) to handle the first of the events that were held.
+    Resume,
+    /// A supervisor's [signal](Mailbox::signal) after a panic: the new actor, or the reason to give up.
+    Restart(Result<Box<dyn Any + Send>, ExitReason>),
+}
+
+impl Event {
+    /// Returns whether the event is addressed to the actor's name, and not to one of its starts.
+    pub(crate) fn outlives_restart(&self) -> bool {
+        matches!(self, Self::Message { .. } | Self::Request(_))
+    }
 }
 
 impl actix::Message for Event {
@@ -105,6 +114,8 @@ pub struct Mailbox {
     pub(crate) is_at_home: bool,
     marker: Marker,
     ended: SetOnce<ExitReason>,
+    /// The mailbox of a supervised actor's next start. Set while `state` is locked.
+    successor: OnceLock<Weak<Self>>,
     /// The actor's address. `None` when the actor has ended. Locked before `state`. It has a lock of
     /// its own because sending wakes the actor, which needs `state` at once.
     recipient: Mutex<Option<Recipient<Event>>>,
@@ -114,7 +125,7 @@ pub struct Mailbox {
 struct State {
     /// Whether the actor ends without handling the waiting events.
     is_terminating: bool,
-    /// Describes the events in actix's mailbox, in their order.
+    /// Describes the events that the host holds, and then those in actix's mailbox, in their order.
     waiting: VecDeque<Waiting>,
     /// Bytes of encoded messages that wait.
     bytes: usize,
@@ -139,6 +150,7 @@ impl Mailbox {
             is_at_home,
             marker,
             ended: SetOnce::new(),
+            successor: OnceLock::new(),
             recipient: Mutex::new(Some(recipient)),
             state: Mutex::new(State {
                 is_terminating: false,
@@ -167,7 +179,7 @@ impl Mailbox {
             Event::Timer(_) => (Kind::Timer, None, 0),
             Event::Result(_) => (Kind::Result, None, 0),
             Event::Call { .. } | Event::FromParty { .. } => (Kind::Call, None, 0),
-            Event::Terminate => (Kind::Terminate, None, 0),
+            Event::Terminate | Event::Resume | Event::Restart(_) => (Kind::Terminate, None, 0),
         };
         let party = match &event {
             Event::Request(_) => Some("HTTP clients"),
@@ -188,7 +200,10 @@ impl Mailbox {
         // Held until the event is sent, so that both lists have the same order.
         let recipient = lock(&self.recipient);
         let Some(recipient) = &*recipient else {
-            return Some(waiting);
+            return match self.successor().filter(|_| event.outlives_restart()) {
+                Some(successor) => successor.push(waiting.name, event),
+                None => Some(waiting),
+            };
         };
         let mut state = lock(&self.state);
         state.bytes += waiting.bytes;
@@ -197,6 +212,13 @@ impl Mailbox {
         drop(state);
         recipient.do_send(event);
         None
+    }
+
+    /// Sends an event to the actor's host. The list of waiting events doesn't have it.
+    pub(crate) fn signal(&self, event: Event) {
+        if let Some(recipient) = &*lock(&self.recipient) {
+            recipient.do_send(event);
+        }
     }
 
     /// Sends an HTTP request to the actor. It is dropped if the actor has ended.
@@ -208,15 +230,54 @@ impl Mailbox {
     pub(crate) fn terminate(&self) {
         lock(&self.state).is_terminating = true;
         self.push("terminate", Event::Terminate);
+        if let Some(successor) = self.successor() {
+            successor.terminate();
+        }
     }
 
-    /// Notes that the actor handles the next event. Returns `None` if it was terminated.
-    pub(crate) fn begin(&self, now: Instant) -> Option<Waiting> {
+    /// Terminates actors, and waits until they have ended.
+    pub(crate) async fn end_all(mailboxes: Vec<Arc<Self>>) {
+        mailboxes.iter().for_each(|it| it.terminate());
+        for mailbox in mailboxes {
+            mailbox.ended().await;
+            if let Some(successor) = mailbox.successor() {
+                successor.ended().await;
+            }
+        }
+    }
+
+    /// Creates the mailbox of the actor's next start, which takes over the waiting messages and HTTP requests, and the
+    /// links of askers. Handles and other links stay with this one. Returns `None` if the actor was terminated.
+    pub(crate) fn hand_over(&self, declared: Declared) -> Option<Arc<Self>> {
+        let mut recipient = lock(&self.recipient);
         let mut state = lock(&self.state);
         if state.is_terminating {
             return None;
         }
-        let event = state.waiting.pop_front()?;
+        let (pid, marker) = (self.pid.clone(), self.marker.clone());
+        let successor = Self::new(pid, declared, marker, self.is_at_home, recipient.take()?);
+        let mut next = lock(&successor.state);
+        next.waiting = take(&mut state.waiting);
+        (next.waiting).retain(|it| matches!(it.kind, Kind::Message | Kind::Http));
+        (next.bytes, next.deepest) = (take(&mut state.bytes), state.deepest);
+        next.links = state.links.split_off(|linker| is_request(linker.as_str()));
+        drop(next);
+        self.successor.get_or_init(|| Arc::downgrade(&successor));
+        Some(successor)
+    }
+
+    /// Returns the mailbox to which this one has [handed over](Self::hand_over).
+    pub(crate) fn successor(&self) -> Option<Arc<Self>> {
+        self.successor.get()?.upgrade()
+    }
+
+    /// Notes that the actor handles the event at this position. Returns `None` if it was terminated.
+    pub(crate) fn begin(&self, position: usize, now: Instant) -> Option<Waiting> {
+        let mut state = lock(&self.state);
+        if state.is_terminating {
+            return None;
+        }
+        let event = state.waiting.remove(position)?;
         state.bytes -= event.bytes;
         state.activity.begin(&event, &self.pid, now);
         Some(event)
@@ -252,6 +313,9 @@ impl Mailbox {
     /// Has `linker` told when this actor ends. Returns the reason if it has ended already.
     pub(crate) fn link(&self, linker: &Arc<Self>) -> Result<(), ExitReason> {
         let mut state = lock(&self.state);
+        if let Some(successor) = self.successor() {
+            return successor.link(linker);
+        }
         match self.ended.get() {
             Some(reason) => Err(reason.clone()),
             None => {

@@ -1,7 +1,9 @@
 //! Nodes: the actors behind one `host:port`, and what they share.
 
 mod config;
+mod event_loop;
 mod sending;
+mod shutdown;
 mod threads;
 
 use std::collections::HashMap;
@@ -17,8 +19,9 @@ use thiserror::Error;
 use uuid::Uuid;
 
 pub use self::config::{NodeConfig, NodeError};
+pub use self::event_loop::run;
+use self::shutdown::Shutdown;
 pub(crate) use self::threads::Threads;
-pub use self::threads::run;
 use crate::filter::MessageFilter;
 use crate::limits::Limits;
 use crate::links::{ExitReason, LinkScope};
@@ -26,9 +29,7 @@ use crate::mailbox::{Event, Mailbox, Queued};
 use crate::metrics::registry::Registry;
 use crate::metrics::{Counter, Metrics};
 use crate::network::Network;
-use crate::observe::inspect::drops::Drops;
-use crate::observe::mark::{Marker, Sampler};
-use crate::observe::recorder::Recorder;
+use crate::observe::{Drops, Marker, Recorder, Sampler};
 use crate::open_files;
 use crate::peer::Peers;
 use crate::platform::Platform;
@@ -52,7 +53,8 @@ pub enum Placement {
     /// The current thread, inside [`run`] or an actor. Elsewhere, as in `#[tokio::main]`, the node's own thread.
     #[default]
     Here,
-    /// A new thread, for busy actors. In a simulation, the current thread.
+    /// A new thread, for busy actors. Actors that are placed [`Here`](Self::Here) on it end with this one. In a
+    /// simulation, the current thread.
     OwnThread,
 }
 
@@ -73,6 +75,7 @@ pub(crate) struct Inner {
     platform: Arc<dyn Platform>,
     pub(crate) network: Arc<Network>,
     pub(crate) threads: Arc<Threads>,
+    shutdown: Shutdown,
     actors: RwLock<HashMap<ActorId, Arc<Mailbox>>>,
     /// Numbers given out by [`Node::next_id`], by prefix.
     last_ids: Mutex<HashMap<String, u64>>,
@@ -86,6 +89,7 @@ pub(crate) struct Inner {
     pub(crate) recorder: Option<Arc<dyn Recorder>>,
     metrics: Metrics,
     pub(crate) slow_handlers: Counter,
+    pub(crate) requests_forgotten: Counter,
     /// Times that a connection was not read because an actor's mailbox was full.
     pub(crate) held_back: Counter,
     #[cfg(feature = "http")]
@@ -94,7 +98,7 @@ pub(crate) struct Inner {
 
 /// The actors behind one `host:port`. Clones refer to the same node.
 ///
-/// [`Node::start`] creates one with a port, and [`Node::offline`] one without.
+/// [`Node::start`] creates one with a port, and [`Node::offline`] one without. It runs until [`Node::shutdown`].
 #[derive(Clone)]
 pub struct Node {
     pub(crate) inner: Arc<Inner>,
@@ -171,11 +175,13 @@ impl Node {
             connections_setting: ports.connections_setting,
             actors: RwLock::default(),
             last_ids: Mutex::default(),
+            shutdown: Shutdown::default(),
             peers: Peers::new(address, &limits, &ports, &threads, &drops),
             places: Places::new(connections, ports.metrics),
             bodies: Bodies::new(&limits, ports.metrics),
             marker: Marker::new(ports.recorder.clone().map(|it| it as Arc<dyn Sampler>)),
             slow_handlers: ports.metrics.counter("runtime/slow_handlers"),
+            requests_forgotten: ports.metrics.counter("runtime/open_requests_forgotten"),
             held_back: ports.metrics.counter("runtime/connections_held_back"),
             recorder: ports.recorder,
             platform: ports.platform,
@@ -348,6 +354,11 @@ impl Node {
                 Ok(())
             }
         }
+    }
+
+    /// Gives the name of a supervised actor to the mailbox of its next start.
+    pub(crate) fn register_successor(&self, mailbox: &Arc<Mailbox>) {
+        write(&self.inner.actors).insert(mailbox.pid.id.clone(), Arc::clone(mailbox));
     }
 
     /// Removes an ended actor, so that its name is free again.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use runtime_core::units::DurationText;
 use runtime_core::{Message, Pid};
+use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tokio::sync::oneshot;
 use uuid::Uuid;
@@ -19,8 +20,7 @@ use crate::node::Node;
 
 /// A message that has a response. Send it with [`Context::ask`] or [`Node::ask`].
 ///
-/// The receiver handles it with [`Declaration::on_request`]. To respond later, it handles it like any message,
-/// and sends the response to the sender's pid.
+/// The receiver handles it with [`Declaration::on_request`] or [`Declaration::on_request_later`].
 pub trait Request: Message {
     /// The message that the receiver sends back.
     type Response: Message;
@@ -39,7 +39,16 @@ pub enum AskError {
     /// The request was not sent, because no other node can respond to a node without a port.
     #[error("a request to another node needs a node with a port: start it with Node::start")]
     NoPort,
+    /// The receiver has dropped the request's [`Reply`](crate::Reply).
+    #[error("{0} has dropped the request without a response")]
+    NoResponse(Pid),
 }
+
+/// Tells an asker that no response will come: its reply was dropped, or a supervised actor has ended for this reason.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct NoResponse(pub(crate) Option<ExitReason>);
+
+runtime_core::message!(NoResponse = "runtime.NoResponse");
 
 impl<A: Actor> Context<'_, A> {
     /// Sends a request at most once, and calls `then` with its response or an error, within `timeout`. The
@@ -163,6 +172,16 @@ impl<R: Request> Actor for Requester<R> {
         declaration.on::<R::Response>("The response.", |requester, _, response, context| {
             requester.finish(Ok(response), context);
         });
+        declaration.on(
+            "Its absence.",
+            |requester, from, NoResponse(end), context| {
+                let error = match end {
+                    Some(reason) => AskError::Exited(from.clone(), reason),
+                    None => AskError::NoResponse(from.clone()),
+                };
+                requester.finish(Err(error), context);
+            },
+        );
     }
 
     fn exited_with(&mut self, peer: &Pid, reason: ExitReason, context: &mut Context<'_, Self>) {

@@ -151,18 +151,17 @@ pub(crate) fn serve(
         );
     }
     let Listener::Real(listener) = listener else {
-        actix_rt::spawn(serve_here(node.clone(), listener, scope));
+        (node.inner.threads).spawn_here(serve_here(node.clone(), listener, scope));
         return Ok(());
     };
     let listener = listener.into_std()?;
     for _ in 0..threads.max(1) {
         let (listener, owner) = (listener.try_clone()?, node.clone());
         let start = move || match TcpListener::from_std(listener) {
-            Ok(listener) => drop(actix_rt::spawn(serve_here(
-                owner,
-                Listener::Real(listener),
-                scope,
-            ))),
+            Ok(listener) => {
+                let serve = serve_here(owner.clone(), Listener::Real(listener), scope);
+                owner.inner.threads.spawn_here(serve);
+            }
             Err(error) => error!(%error, "can't listen on another thread"),
         };
         match threads {
@@ -319,7 +318,7 @@ pub async fn accept<S: Transport>(
                     continue;
                 };
                 let serve = serve.clone();
-                actix_rt::spawn(async move {
+                node.inner.threads.spawn_here(async move {
                     tokio::select! {
                         biased;
                         _ = evicted => warn!(

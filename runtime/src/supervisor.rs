@@ -1,17 +1,22 @@
 //! Supervisors, which restart an actor after a panic.
 
+use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
 use runtime_core::units::DurationText;
 use runtime_core::{ActorId, Pid};
-use tokio::sync::SetOnce;
 use tracing::{error, warn};
 
-use crate::{
-    Actor, Address, Context, Declaration, ExitReason, Handle, Node, Placement, SpawnError, Timer,
-};
+use crate::actor::{Actor, Declaration};
+use crate::address::Address;
+use crate::context::{Context, Timer};
+use crate::family::{Family, Ownership};
+use crate::handle::Handle;
+use crate::links::ExitReason;
+use crate::mailbox::Event;
+use crate::node::{Node, Placement, SpawnError};
 
 /// The rules by which a supervisor restarts its actor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,11 +51,16 @@ impl Restarts {
 }
 
 /// An actor under a supervisor, from [`Node::supervise`].
-#[derive(Debug)]
 pub struct Supervised<A: Actor> {
     address: Address<A>,
     supervisor: Handle<Supervisor<A>>,
-    gave_up: Arc<SetOnce<ExitReason>>,
+    family: Arc<Family>,
+}
+
+impl<A: Actor> fmt::Debug for Supervised<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Supervised({})", self.address)
+    }
 }
 
 impl<A: Actor> Supervised<A> {
@@ -71,17 +81,21 @@ impl<A: Actor> Supervised<A> {
 
     /// Waits until the actor has stopped, or the supervisor has given up. Returns the last reason.
     pub async fn ended(&self) -> ExitReason {
-        tokio::select! {
-            biased;
-            reason = self.gave_up.wait() => reason.clone(),
-            reason = self.supervisor.ended() => reason,
+        let reason = self.family.head_ended.wait().await.clone();
+        if reason == ExitReason::Stopped {
+            // Both names are then free.
+            self.supervisor.ended().await;
         }
+        reason
     }
 }
 
 impl Node {
-    /// Spawns the actor that `create` returns, and the supervisor `<id>-supervisor`, which spawns a new one after
-    /// each panic. Messages that arrive in between are dropped.
+    /// Spawns the actor that `create` returns, and the supervisor `<id>-supervisor`, which starts a new one after
+    /// each panic. Before that, it ends the actor's [children](Context::spawn), and theirs.
+    ///
+    /// Messages and requests wait for the new actor, in their order. The one that caused the panic is not repeated.
+    /// Links to the actor end with each panic, and so do the requests that it had begun.
     ///
     /// The supervisor ends with an actor that stops. After it has given up, it stays on the page of the actors.
     ///
@@ -116,43 +130,50 @@ impl Node {
     pub fn supervise<A: Actor>(
         &self,
         id: impl Into<ActorId>,
-        mut create: impl FnMut() -> A + Send + 'static,
+        create: impl FnMut() -> A + Send + 'static,
         placement: Placement,
         restarts: Restarts,
     ) -> Result<Supervised<A>, SpawnError> {
-        let child = self.spawn(id, create(), placement)?;
-        let (address, gave_up) = (child.address(), Arc::<SetOnce<_>>::default());
-        let supervisor = Supervisor {
-            child,
-            create: Box::new(create),
+        Supervisor::spawn(
+            self,
+            id.into(),
+            create,
             placement,
             restarts,
-            count: 0,
-            recovery: None,
-            gave_up: Arc::clone(&gave_up),
-        };
-        let id = format!("{}-supervisor", address.pid().id);
-        let supervisor = (self.spawn(id.as_str(), supervisor, Placement::Here))
-            .inspect_err(|_| self.terminate(address.pid()))?;
-        Ok(Supervised {
-            address,
-            supervisor,
-            gave_up,
-        })
+            Ownership::Free,
+        )
+    }
+}
+
+impl<A: Actor> Context<'_, A> {
+    /// Like [`Node::supervise`], for a [child](Self::spawn) of this actor.
+    ///
+    /// # Errors
+    ///
+    /// If an actor with either name exists.
+    pub fn supervise<B: Actor>(
+        &self,
+        id: impl Into<ActorId>,
+        create: impl FnMut() -> B + Send + 'static,
+        placement: Placement,
+        restarts: Restarts,
+    ) -> Result<Supervised<B>, SpawnError> {
+        let (node, ownership) = (self.node(), self.core.ownership.of_children());
+        Supervisor::spawn(node, id.into(), create, placement, restarts, ownership)
     }
 }
 
 struct Supervisor<A: Actor> {
-    /// The latest actor. It may have ended.
+    /// The actor's present start, or the next one after a panic.
     child: Handle<A>,
+    family: Arc<Family>,
     create: Box<dyn FnMut() -> A + Send>,
-    placement: Placement,
     restarts: Restarts,
     /// Number of restarts in a row.
     count: u32,
     /// The timer that forgets them.
     recovery: Option<Timer>,
-    gave_up: Arc<SetOnce<ExitReason>>,
+    has_given_up: bool,
 }
 
 impl<A: Actor> Actor for Supervisor<A> {
@@ -170,23 +191,72 @@ impl<A: Actor> Actor for Supervisor<A> {
 }
 
 impl<A: Actor> Supervisor<A> {
+    /// Spawns an actor and its supervisor. `ownership` is that of the supervisor.
+    fn spawn(
+        node: &Node,
+        id: ActorId,
+        mut create: impl FnMut() -> A + Send + 'static,
+        placement: Placement,
+        restarts: Restarts,
+        ownership: Ownership,
+    ) -> Result<Supervised<A>, SpawnError> {
+        let family = Family::new(ownership.family());
+        let own_id = ActorId::new(format!("{id}-supervisor"));
+        let head = Ownership::Head(Arc::clone(&family));
+        let child = node.spawn_owned(id, create(), placement, head)?;
+        let address = child.address();
+        let supervisor = Self {
+            child,
+            family: Arc::clone(&family),
+            create: Box::new(create),
+            restarts,
+            count: 0,
+            recovery: None,
+            has_given_up: false,
+        };
+        let supervisor = (node.spawn_owned(own_id, supervisor, Placement::Here, ownership))
+            .inspect_err(|_| node.terminate(address.pid()))?;
+        Ok(Supervised {
+            address,
+            supervisor,
+            family,
+        })
+    }
+
     fn watch(&self, context: &mut Context<'_, Self>) {
         let child = self.child.clone();
         context.run(async move { child.ended().await }, Self::supervise);
     }
 
-    /// Decides what follows the end of the actor.
+    /// Ends the children of an actor that has panicked, or stops with an actor that has stopped.
     fn supervise(&mut self, reason: ExitReason, context: &mut Context<'_, Self>) {
-        if reason == ExitReason::Stopped {
-            return context.stop();
-        }
+        let Some(successor) = self.child.mailbox.successor() else {
+            if !self.has_given_up {
+                context.stop();
+            }
+            return;
+        };
+        self.child = Handle::new(successor);
+        self.watch(context);
         if let Some(timer) = self.recovery.take() {
             context.cancel(timer);
         }
+        let family = Arc::clone(&self.family);
+        let children = async move { family.end_members().await };
+        context.run_as("end of children", children, |supervisor, (), context| {
+            supervisor.plan_restart(reason, context);
+        });
+    }
+
+    /// Sets the timer of the restart, or gives up.
+    fn plan_restart(&mut self, reason: ExitReason, context: &mut Context<'_, Self>) {
         let (id, count, limit) = (&self.child.pid().id, self.count, self.restarts.limit);
         if count >= limit {
             let trouble = format!("has given up after {count} restarts: {id} {reason}");
-            return self.give_up(trouble, reason, context);
+            error!("{} {trouble}", context.me().id);
+            show(context, Some(trouble));
+            self.has_given_up = true;
+            return self.child.mailbox.signal(Event::Restart(Err(reason)));
         }
         let delay = self.restarts.delay(count);
         self.count += 1;
@@ -197,37 +267,18 @@ impl<A: Actor> Supervisor<A> {
     }
 
     fn restart(&mut self, context: &mut Context<'_, Self>) {
-        let id = self.child.pid().id.clone();
-        let actor = match catch_unwind(AssertUnwindSafe(&mut self.create)) {
-            Ok(actor) => actor,
-            Err(panic) => return self.supervise(ExitReason::of_panic(&*panic), context),
-        };
-        match context.spawn(id, actor, self.placement) {
-            Ok(child) => {
-                self.child = child;
-                self.watch(context);
+        match catch_unwind(AssertUnwindSafe(&mut self.create)) {
+            Ok(actor) => {
+                (self.child.mailbox).signal(Event::Restart(Ok(Box::new(actor))));
                 self.recovery = Some(context.after(self.restarts.forget_after, Self::forget));
             }
-            Err(error) => {
-                self.give_up(
-                    format!("has given up: {error}"),
-                    ExitReason::Unknown,
-                    context,
-                );
-            }
+            Err(panic) => self.plan_restart(ExitReason::of_panic(&*panic), context),
         }
     }
 
     fn forget(&mut self, context: &mut Context<'_, Self>) {
         self.count = 0;
         show(context, None);
-    }
-
-    fn give_up(&self, trouble: String, reason: ExitReason, context: &Context<'_, Self>) {
-        error!("{} {trouble}", context.me().id);
-        show(context, Some(trouble));
-        // A supervisor gives up only once.
-        let _ = self.gave_up.set(reason);
     }
 }
 

@@ -3,16 +3,22 @@
 use runtime_core::Pid;
 use tokio::sync::oneshot;
 
-use crate::Placement;
 use crate::actor::{Actor, Declaration};
 use crate::context::Context;
-use crate::node::Node;
+use crate::node::{Node, Placement};
 use crate::request::EndOnDrop;
 
 impl Node {
     /// Waits until a [link](Context::link) to an actor would end. [`Handle::ended`](crate::Handle::ended) also
     /// tells the reason.
     pub async fn wait(&self, actor: &Pid) {
+        if actor.address == self.address() {
+            // Without a `Waiter`, which a shutdown could end before the actor.
+            if let Some(mailbox) = self.find(actor.id.as_str()) {
+                mailbox.ended().await;
+            }
+            return;
+        }
         let (sender, ended) = oneshot::channel();
         let waiter = Waiter {
             actor: actor.clone(),

@@ -36,7 +36,7 @@ impl<A: Actor> Context<'_, A> {
         self.ask(to, request, timeout, |actor, response, context| {
             let response = response.map_err(|error| match error {
                 AskError::TimedOut(timeout) => RequestError::TimedOut(timeout),
-                AskError::Exited(pid, _) => RequestError::Exited(pid),
+                AskError::Exited(pid, _) | AskError::NoResponse(pid) => RequestError::Exited(pid),
                 AskError::NoPort => RequestError::NoPort,
             });
             then(actor, response, context);

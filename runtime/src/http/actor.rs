@@ -1,12 +1,11 @@
 //! The methods by which an actor serves HTTP.
 
-use std::sync::Arc;
-
 use runtime_core::{Codec, Message, Pid};
 
 use super::{Help, Method, Published, Request, Responder, Response, StreamHead, StreamWriter};
 use crate::actor::{Actor, Declaration};
 use crate::context::{Call, Context};
+use crate::reply::Respond;
 
 /// The name of the sender of a request that came as plain JSON.
 const HTTP_CLIENT: &str = "http-client";
@@ -44,18 +43,24 @@ impl<A: Actor> Declaration<A> {
     }
 
     /// Serves the handler of a request to clients that are no actors.
-    pub(crate) fn json_endpoint<R, H>(&mut self, help: &'static str, handler: Arc<H>)
-    where
-        R: crate::Request,
-        H: Fn(&mut A, &Pid, R, &mut Context<'_, A>) -> R::Response + Send + Sync + 'static,
-    {
+    pub(crate) fn json_endpoint<R: crate::request::Request>(
+        &mut self,
+        help: &'static str,
+        handler: impl Fn(&mut A, &Pid, R, Respond<R::Response>, &mut Context<'_, A>)
+        + Clone
+        + Send
+        + Sync
+        + 'static,
+    ) {
         let help = Help::new(help, "POST the request as JSON. The response is JSON.");
         self.add_endpoint(R::NAME, help, move |actor, http, responder, context| {
-            let response = read_json::<R>(&http, context).map(|request| {
-                let from = context.node().pid(HTTP_CLIENT);
-                write_json(&handler(actor, &from, request, context))
-            });
-            responder.answer(response.unwrap_or_else(|refusal| refusal));
+            let request = match read_json::<R>(&http, context) {
+                Ok(request) => request,
+                Err(refusal) => return responder.answer(refusal),
+            };
+            let respond = move |response: R::Response| responder.answer(write_json(&response));
+            let from = context.node().pid(HTTP_CLIENT);
+            handler(actor, &from, request, Box::new(respond), context);
         });
     }
 }

@@ -256,8 +256,8 @@ fn responder(node: &Node, request: &Request) -> (Responder, oneshot::Receiver<Re
 }
 
 async fn await_response(response: oneshot::Receiver<Response>) -> Response {
-    let ended = |_| Response::text(503, "The actor that owed the response has ended.");
-    response.await.unwrap_or_else(ended)
+    let text = "The actor that owed the response has ended, or has dropped the request.";
+    response.await.unwrap_or_else(|_| Response::text(503, text))
 }
 
 /// Delivers a message that came behind other requests, or from a client such as curl. Returns

@@ -25,6 +25,11 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "runtime_slow_handlers_total",
         "Events that held up an actor for long. The log names them.",
     ),
+    Description::counter(
+        "runtime/open_requests_forgotten",
+        "runtime_open_requests_forgotten_total",
+        "Unanswered requests of supervised actors whose askers would not be told of a panic.",
+    ),
     Description::gauge(
         "runtime/peer_connections",
         "runtime_peer_connections",

@@ -1,64 +1,33 @@
-//! The threads of a node. Each has an event loop of actix, on which actors and connections run.
+//! The threads and tasks of a node, which end when it shuts down.
 
-use std::sync::{Mutex, Once, OnceLock};
-use std::thread::{self, ThreadId};
+use std::panic::resume_unwind;
+use std::sync::Mutex;
+use std::thread;
 
-use actix::{Arbiter, ArbiterHandle};
+use actix::{Arbiter, ArbiterHandle, System};
+use tokio::sync::oneshot;
+use tokio::task::JoinHandle;
 
 use super::Node;
+use super::event_loop::EventLoop;
 use crate::sync::lock;
 
-/// Runs `main` on this thread, together with the nodes that it starts. Returns its result.
-///
-/// Nodes also start without it, as in `#[tokio::main]`. They then share one thread in the background.
-pub fn run<F: Future>(main: F) -> F::Output {
-    actix_rt::System::new().block_on(main)
-}
-
-/// A thread with an event loop.
-struct EventLoop {
-    arbiter: ArbiterHandle,
-    tokio: tokio::runtime::Handle,
-    thread: ThreadId,
-}
-
-/// Returns the event loop of this thread, if it has one.
-fn current_arbiter() -> Option<ArbiterHandle> {
-    Arbiter::try_current().filter(ArbiterHandle::alive)
-}
-
-impl EventLoop {
-    fn current() -> Option<Self> {
-        Some(Self {
-            arbiter: current_arbiter()?,
-            tokio: tokio::runtime::Handle::try_current().ok()?,
-            thread: thread::current().id(),
-        })
-    }
-
-    /// Returns the thread of the nodes that were created outside of [`run`]. It starts when it is first needed.
-    fn background() -> &'static Self {
-        static START: Once = Once::new();
-        static BACKGROUND: OnceLock<EventLoop> = OnceLock::new();
-        let serve = async {
-            if let Some(it) = Self::current() {
-                BACKGROUND.get_or_init(|| it);
-            }
-            std::future::pending::<()>().await;
-        };
-        START.call_once(|| drop(thread::spawn(|| run(serve))));
-        BACKGROUND.wait()
-    }
-}
-
-/// A node's own thread, its *home*, and the others that it has started.
+/// A node's own thread, its *home*, and the threads and tasks that it has started.
 pub(crate) struct Threads {
     /// False in a simulation.
     is_real: bool,
     /// `None` for the background thread.
     home: Option<EventLoop>,
+    /// `None` after the shutdown.
+    started: Mutex<Option<Started>>,
+}
+
+#[derive(Default)]
+struct Started {
     /// Threads of servers, and of actors, which end with them.
-    started: Mutex<Vec<Arbiter>>,
+    threads: Vec<Arbiter>,
+    /// Tasks of listeners and connections.
+    tasks: Vec<JoinHandle<()>>,
 }
 
 impl Threads {
@@ -66,7 +35,7 @@ impl Threads {
         Self {
             is_real,
             home: EventLoop::current(),
-            started: Mutex::default(),
+            started: Mutex::new(Some(Started::default())),
         }
     }
 
@@ -76,38 +45,87 @@ impl Threads {
             .unwrap_or_else(|| EventLoop::background())
     }
 
-    fn is_on_event_loop(&self) -> bool {
-        !self.is_real || current_arbiter().is_some()
-    }
-
     /// Runs `work` on this thread's event loop if it has one, and otherwise at home.
     pub(crate) fn run(&self, work: impl FnOnce() + Send + 'static) {
         if !self.is_real {
             return work();
         }
         // Not directly: the caller may be a task of `tokio::spawn`, which can't start local tasks.
-        match current_arbiter() {
-            Some(arbiter) => _ = arbiter.spawn_fn(work),
+        match EventLoop::current() {
+            Some(here) => _ = here.arbiter.spawn_fn(work),
             None => self.run_at_home(work),
         }
     }
 
     /// Returns whether [`Self::run`] would run its work at home.
     pub(crate) fn would_run_at_home(&self) -> bool {
-        !self.is_real || !self.is_on_event_loop() || self.home().thread == thread::current().id()
+        !self.is_real || EventLoop::current().is_none_or(|here| here.thread == self.home().thread)
     }
 
     pub(crate) fn run_at_home(&self, work: impl FnOnce() + Send + 'static) {
         self.home().arbiter.spawn_fn(work);
     }
 
+    /// Starts a task at home, which ends with the node.
     pub(crate) fn spawn_at_home(&self, task: impl Future<Output = ()> + Send + 'static) {
         if self.is_real {
-            self.home().tokio.spawn(task);
+            self.own(self.home().tokio.spawn(task));
         } else {
             // Tasks of a local set are dropped in a repeatable order when a simulated host crashes.
-            tokio::task::spawn_local(task);
+            self.spawn_here(task);
         }
+    }
+
+    /// Starts a task on this thread's event loop, which ends with the node.
+    pub(crate) fn spawn_here(&self, task: impl Future<Output = ()> + 'static) {
+        self.own(tokio::task::spawn_local(task));
+    }
+
+    /// Starts a task that outlasts [`Self::stop`], behind the work that waits at home.
+    pub(super) fn spawn_unowned(&self, task: impl Future<Output = ()> + Send + 'static) {
+        if !self.is_real {
+            tokio::task::spawn_local(task);
+        } else if self.home().arbiter.alive() {
+            self.home().arbiter.spawn(task);
+        } else {
+            EventLoop::background().arbiter.spawn(task);
+        }
+    }
+
+    fn own(&self, task: JoinHandle<()>) {
+        let mut started = lock(&self.started);
+        let Some(Started { tasks, .. }) = &mut *started else {
+            return task.abort();
+        };
+        if tasks.len() == tasks.capacity() {
+            tasks.retain(|it| !it.is_finished());
+            tasks.reserve(tasks.len());
+        }
+        tasks.push(task);
+    }
+
+    /// Ends the tasks and threads, and waits for them. Later ones end at once.
+    pub(super) async fn stop(&self) {
+        let Started { threads, tasks } = lock(&self.started).take().unwrap_or_default();
+        tasks.iter().for_each(JoinHandle::abort);
+        for task in tasks {
+            // The error says that it was aborted.
+            let _ = task.await;
+        }
+        if threads.is_empty() {
+            return;
+        }
+        // Joining blocks, and a thread of `spawn_blocking` would stay for seconds.
+        let (joining, joined) = oneshot::channel::<()>();
+        thread::spawn(move || {
+            for thread in threads {
+                thread.stop();
+                // Its panic has been printed.
+                let _ = thread.join();
+            }
+            drop(joining);
+        });
+        let _ = joined.await;
     }
 }
 
@@ -115,11 +133,12 @@ impl Node {
     /// Runs work that takes long or blocks on a thread for such work. In a simulation, it runs at
     /// once.
     pub fn run_blocking(&self, work: impl FnOnce() + Send + 'static) {
-        if self.world().has_threads() {
-            drop(tokio::task::spawn_blocking(work));
-        } else {
-            work();
+        if !self.world().has_threads() {
+            return work();
         }
+        let home = |_| self.inner.threads.home().tokio.clone();
+        let tokio = tokio::runtime::Handle::try_current().unwrap_or_else(home);
+        drop(tokio.spawn_blocking(work));
     }
 
     /// Runs `work` on a new thread with an event loop.
@@ -127,20 +146,34 @@ impl Node {
     pub fn run_on_thread(&self, work: impl FnOnce() + Send + 'static) {
         let (node, threads) = (self.clone(), &self.inner.threads);
         let start = move || _ = node.start_thread().spawn_fn(work);
-        match threads.is_on_event_loop() {
-            true => start(),
-            false => threads.run_at_home(start),
+        if !threads.is_real || System::is_registered() {
+            start();
+        } else {
+            threads.run_at_home(start);
         }
     }
 
-    /// Starts a thread with an event loop. The caller's thread must have one, too.
+    /// Starts a thread with an event loop.
     #[doc(hidden)]
     pub fn start_thread(&self) -> ArbiterHandle {
-        let thread = Arbiter::new();
+        let thread = new_arbiter();
         let handle = thread.handle();
-        let mut threads = lock(&self.inner.threads.started);
-        threads.retain(Arbiter::alive);
-        threads.push(thread);
+        match &mut *lock(&self.inner.threads.started) {
+            Some(Started { threads, .. }) => {
+                threads.retain(Arbiter::alive);
+                threads.push(thread);
+            }
+            None => _ = thread.stop(),
+        }
         handle
     }
+}
+
+/// Starts an arbiter, also from a thread of plain tokio, where actix would panic for lack of a [`System`].
+fn new_arbiter() -> Arbiter {
+    if System::is_registered() {
+        return Arbiter::new();
+    }
+    let starter = thread::spawn(|| System::new().block_on(async { Arbiter::new() }));
+    starter.join().unwrap_or_else(|panic| resume_unwind(panic))
 }

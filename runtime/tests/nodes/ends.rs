@@ -14,7 +14,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 
-const TIMEOUT: Duration = Duration::from_secs(60);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 const KILOBYTE: usize = 1 << 10;
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
@@ -67,7 +67,7 @@ fn unwatched() -> Worker {
     Worker(mpsc::unbounded_channel().0)
 }
 
-fn panicked() -> ExitReason {
+pub(crate) fn panicked() -> ExitReason {
     ExitReason::Panicked("as ordered".to_owned())
 }
 
@@ -76,7 +76,7 @@ async fn node_with(limits: Limits) -> Node {
     Node::start(NodeConfig { limits, ..config }).await.unwrap()
 }
 
-async fn node() -> Node {
+pub(crate) async fn node() -> Node {
     node_with(Limits::default()).await
 }
 
@@ -97,7 +97,7 @@ async fn link(linker: &Handle<Worker>, to: &Pid) {
 }
 
 /// Returns the status and the body of the response to a request.
-async fn http(node: &Node, request_line: &str, body: &str) -> (u16, String) {
+pub(crate) async fn http(node: &Node, request_line: &str, body: &str) -> (u16, String) {
     let mut socket = TcpStream::connect(node.address()).await.unwrap();
     let request = format!(
         "{request_line} HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}",

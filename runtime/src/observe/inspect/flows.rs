@@ -82,7 +82,7 @@ fn family(name: &str) -> &str {
 }
 
 /// Returns whether a name is that of the actor that awaits the response to one request.
-pub(super) fn is_request(name: &str) -> bool {
+pub(crate) fn is_request(name: &str) -> bool {
     name.strip_prefix("request").is_some_and(is_uuid_suffix)
 }
 

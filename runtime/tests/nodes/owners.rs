@@ -1,0 +1,285 @@
+//! Tests of restarts under a supervisor, of shutdowns, and of the order in which ends are seen.
+
+use std::cell::RefCell;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::time::Duration;
+
+use runtime::{
+    Actor, AskError, Context, Declaration, ExitReason, Node, NodeConfig, Pid, Placement, Request,
+    Restarts, World,
+};
+use serde::{Deserialize, Serialize};
+use tokio::io::AsyncReadExt as _;
+use tokio::net::TcpStream;
+use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
+
+use crate::ends::{TIMEOUT, http, node, panicked};
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+enum Order {
+    /// Responds with the number of orders that this start of the actor has obeyed.
+    Count(u32),
+    Ignore,
+    Panic,
+}
+
+runtime::message!(Order = "test.Order");
+
+impl Request for Order {
+    type Response = Order;
+}
+
+/// Logs its life, and has `depth` generations of descendants. The grandchild has a supervisor of its own.
+struct Parent {
+    log: UnboundedSender<String>,
+    depth: u32,
+    count: u32,
+}
+
+fn parent(log: &UnboundedSender<String>, depth: u32) -> impl FnMut() -> Parent + use<> {
+    let log = log.clone();
+    move || Parent {
+        log: log.clone(),
+        depth,
+        count: 0,
+    }
+}
+
+impl Actor for Parent {
+    const KIND: &'static str = "parent";
+
+    fn declare(declaration: &mut Declaration<Self>) {
+        declaration.on("Obeys.", |parent, from, order, context| match order {
+            Order::Count(_) => {
+                parent.count += 1;
+                context.send(from, Order::Count(parent.count));
+            }
+            Order::Ignore => {}
+            Order::Panic => panic!("as ordered"),
+        });
+    }
+
+    fn initialize(&mut self, context: &mut Context<'_, Self>) {
+        let _ = self.log.send(format!("start {}", context.me().id));
+        if self.depth == 2 {
+            let child = context.spawn("child", parent(&self.log, 1)(), Placement::OwnThread);
+            context.link(child.unwrap().pid());
+        } else if self.depth == 1 {
+            let (create, restarts) = (parent(&self.log, 0), Restarts::default());
+            (context.supervise("grandchild", create, Placement::Here, restarts)).unwrap();
+        }
+    }
+
+    fn exited_with(&mut self, peer: &Pid, reason: ExitReason, _: &mut Context<'_, Self>) {
+        let _ = self.log.send(format!("{} {reason}", peer.id));
+    }
+
+    fn finalize(&mut self, context: &mut Context<'_, Self>) {
+        let _ = self.log.send(format!("end {}", context.me().id));
+    }
+}
+
+fn restarts(first_delay: Duration, limit: u32) -> Restarts {
+    Restarts {
+        first_delay,
+        limit,
+        ..Restarts::default()
+    }
+}
+
+/// Returns the next lines of a log in alphabetical order.
+async fn next(log: &mut UnboundedReceiver<String>, count: usize) -> Vec<String> {
+    let mut lines = Vec::new();
+    for _ in 0..count {
+        lines.push(log.recv().await.unwrap());
+    }
+    lines.sort();
+    lines
+}
+
+#[tokio::test]
+async fn descendants_end_before_their_ancestor_starts_again() {
+    let (node, (sender, mut log)) = (Node::offline(World::Real), mpsc::unbounded_channel());
+    let (create, rules) = (parent(&sender, 2), restarts(Duration::ZERO, 2));
+    let top = (node.supervise("top", create, Placement::Here, rules)).unwrap();
+    for _ in 0..3 {
+        let starts = ["start child", "start grandchild", "start top"];
+        assert_eq!(next(&mut log, 3).await, starts);
+        // The grandchild stays in the family after a restart of its own.
+        node.send(top.pid(), &node.pid("grandchild"), Order::Panic);
+        assert_eq!(next(&mut log, 1).await, ["start grandchild"]);
+        node.send(&node.pid("test"), top.pid(), Order::Panic);
+        assert_eq!(next(&mut log, 2).await, ["end child", "end grandchild"]);
+    }
+    assert_eq!(top.ended().await, panicked());
+    assert!(log.is_empty(), "{:?}", log.try_recv());
+}
+
+#[tokio::test]
+async fn requests_wait_for_the_restart_and_those_that_were_begun_fail() {
+    let (here, sender) = (node().await, mpsc::unbounded_channel().0);
+    for there in [here.clone()] {
+        let rules = restarts(Duration::from_millis(20), 1);
+        let worker = there.supervise("worker", parent(&sender, 0), Placement::OwnThread, rules);
+        let pid = worker.unwrap().pid().clone();
+        let (linker_log, mut log) = mpsc::unbounded_channel();
+        let linker = here.spawn(
+            here.next_id("linker"),
+            parent(&linker_log, 0)(),
+            Placement::Here,
+        );
+        let (linker, to) = (linker.unwrap(), pid.clone());
+        linker.ask(move |_, context| context.link(&to)).await;
+
+        let ask = |order| here.ask(&pid, order, TIMEOUT);
+        let failure = || Err(AskError::Exited(pid.clone(), panicked()));
+        let count = |count| Ok(Order::Count(count));
+        let outcomes = tokio::join!(
+            biased;
+            ask(Order::Count(0)),
+            ask(Order::Ignore),
+            ask(Order::Panic),
+            ask(Order::Count(0)),
+            ask(Order::Count(0)),
+        );
+        assert_eq!(
+            outcomes,
+            (count(1), failure(), failure(), count(1), count(2))
+        );
+        assert_eq!(
+            next(&mut log, 2).await[1],
+            "worker has panicked: as ordered"
+        );
+
+        // The supervisor gives up, so the request behind the panic fails, too.
+        let outcomes = tokio::join!(biased; ask(Order::Panic), ask(Order::Count(0)));
+        assert_eq!(outcomes.0, failure());
+        assert!(matches!(outcomes.1, Err(AskError::Exited(..))));
+    }
+}
+
+#[tokio::test]
+async fn an_actor_keeps_its_name_during_the_delay_and_can_be_terminated() {
+    let (node, (sender, mut log)) = (node().await, mpsc::unbounded_channel());
+    let rules = Restarts {
+        max_delay: Duration::MAX,
+        ..restarts(Duration::MAX, 1)
+    };
+    let worker = (node.supervise("worker", parent(&sender, 0), Placement::Here, rules)).unwrap();
+    let ask = |order| node.ask(worker.pid(), order, TIMEOUT);
+    assert!(ask(Order::Panic).await.is_err());
+    let terminate = async {
+        let (status, process) = http(&node, "GET /__processes__/worker", "").await;
+        assert!(status == 200 && process.contains("MESSAGE"), "{process}");
+        node.terminate(worker.supervisor());
+    };
+    let (outcome, ()) = tokio::join!(biased; ask(Order::Count(0)), terminate);
+    let stopped = AskError::Exited(worker.pid().clone(), ExitReason::Stopped);
+    assert_eq!(outcome, Err(stopped));
+    assert_eq!(worker.ended().await, ExitReason::Stopped);
+    assert_eq!(next(&mut log, 1).await, ["start worker"]);
+    assert!(log.is_empty());
+}
+
+#[tokio::test]
+async fn the_end_of_a_supervised_actor_is_seen_after_it_is_finalized_and_dropped() {
+    let (node, (sender, mut log)) = (Node::offline(World::Real), mpsc::unbounded_channel());
+    let mut actor = Some(parent(&sender, 0)());
+    drop(sender);
+    let (create, rules) = (move || actor.take().unwrap(), Restarts::default());
+    let worker = (node.supervise("worker", create, Placement::OwnThread, rules)).unwrap();
+    node.terminate(worker.supervisor());
+    assert_eq!(worker.ended().await, ExitReason::Stopped);
+    assert!(log.is_closed());
+    assert_eq!(next(&mut log, 2).await, ["end worker", "start worker"]);
+}
+
+/// An address on which no other test takes a port that has become free.
+const OWN_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, 0, 0, 2)), 0);
+
+thread_local! {
+    /// Dropped when its thread ends.
+    static WITNESS: RefCell<Option<UnboundedSender<()>>> = const { RefCell::new(None) };
+}
+
+async fn shutdown_frees_everything(http_threads: usize) {
+    let config = |address| NodeConfig {
+        http_threads,
+        ..NodeConfig::new(address)
+    };
+    let first = Node::start(config(OWN_ADDRESS)).await;
+    let (here, there) = (node().await, first.unwrap());
+    let ((sender, mut log), (witness, threads)) =
+        (mpsc::unbounded_channel(), mpsc::unbounded_channel());
+    let worker = there.spawn("worker", parent(&sender, 0)(), Placement::OwnThread);
+    let (worker, own) = (worker.unwrap(), witness.clone());
+    worker.call(|_, _| WITNESS.set(Some(own)));
+    if http_threads > 0 {
+        let witness = witness.downgrade();
+        there.intercept(move |_| {
+            WITNESS.set(witness.upgrade());
+            None
+        });
+    }
+    let mut idle = TcpStream::connect(there.address()).await.unwrap();
+    assert_eq!(http(&there, "GET /help", "").await.0, 200);
+    drop(witness);
+    let response = here.ask(worker.pid(), Order::Count(0), TIMEOUT).await;
+    assert_eq!(response, Ok(Order::Count(1)));
+
+    tokio::join!(there.shutdown(), there.shutdown());
+    assert!(threads.is_closed());
+    assert_eq!(log.len(), 2);
+    assert_eq!(next(&mut log, 2).await, ["end worker", "start worker"]);
+    assert_eq!(idle.read(&mut [0]).await.unwrap_or(0), 0);
+    let late = there.spawn("late", parent(&sender, 0)(), Placement::OwnThread);
+    assert_eq!(late.unwrap().ended().await, ExitReason::Stopped);
+    assert!(log.is_empty());
+
+    // Nothing has connected to this one, which is shut down before its threads have started.
+    let second = Node::start(config(there.address())).await.unwrap();
+    second.shutdown().await;
+    std::net::TcpListener::bind(there.address()).unwrap();
+}
+
+#[tokio::test]
+async fn a_shutdown_frees_the_port_and_the_threads() {
+    for http_threads in [0, 2] {
+        let test = tokio::spawn(shutdown_frees_everything(http_threads));
+        test.await.unwrap();
+    }
+}
+
+#[test]
+fn an_actor_can_shut_its_own_node_down() {
+    runtime::run(async {
+        let node = Node::start(NodeConfig::new(OWN_ADDRESS)).await.unwrap();
+        let sender = mpsc::unbounded_channel().0;
+        let actor = node.spawn("actor", parent(&sender, 0)(), Placement::OwnThread);
+        let (actor, own) = (actor.unwrap(), node.clone());
+        actor.call(|_, context| context.run(async move { own.shutdown().await }, |_, (), _| {}));
+        node.wait(actor.pid()).await;
+        node.shutdown().await;
+        std::net::TcpListener::bind(node.address()).unwrap();
+    });
+}
+
+#[tokio::test]
+async fn run_works_inside_tokio_and_inside_itself() {
+    let ask = async || {
+        let (node, sender) = (node().await, mpsc::unbounded_channel().0);
+        let actor = node.spawn("actor", parent(&sender, 0)(), Placement::OwnThread);
+        let actor = actor.unwrap();
+        // More than a task of tokio may do without yielding.
+        for count in 1..200 {
+            let response = node.ask(actor.pid(), Order::Count(0), TIMEOUT).await;
+            assert_eq!(response, Ok(Order::Count(count)));
+        }
+        tokio::task::yield_now().await;
+        node.shutdown().await;
+    };
+    runtime::run(async {
+        runtime::run(ask());
+        ask().await;
+    });
+}
