@@ -120,7 +120,8 @@ pub use reply::Reply;
 pub use request::{AskError, Request};
 pub use runtime_core::{
     ActorId, Codec, DecodeError, EncodeError, Env, LocalMessage, Message, MessageSet,
-    MessageVisitor, ParsePidError, Pid, Time, local_message, message, message_set, recordio, units,
+    MessageVisitor, ParsePidError, Pid, Serde, Time, local_message, message, message_set, recordio,
+    units,
 };
 pub use server::Start;
 pub use supervisor::{Restarts, Supervised};
