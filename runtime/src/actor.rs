@@ -200,8 +200,12 @@ impl<A: Actor> Declaration<A> {
         body: Body,
         context: &mut Context<'_, A>,
     ) -> Result<(), Reason> {
-        let entry = self.messages.get(name).ok_or(Reason::NobodyTakesIt)?;
-        (entry.handle)(actor, from, body, context)
+        let entry = self.messages.get(name).ok_or(Reason::NobodyTakesIt);
+        let handled = entry.and_then(|entry| (entry.handle)(actor, from, body, context));
+        handled.inspect_err(|reason| {
+            let origin = context.core.peer.as_ref();
+            (context.node()).refuse(origin, from, context.me(), name, reason);
+        })
     }
 }
 

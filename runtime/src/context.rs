@@ -53,7 +53,7 @@ impl<'a, A: Actor> Context<'a, A> {
     /// Returns the IP address of the connection by which the present message came. `None` if its sender is on
     /// this node, and in other events. The sender's pid is only what the sender says.
     pub fn peer(&self) -> Option<IpAddr> {
-        self.core.peer
+        self.core.peer.as_ref().map(|it| it.ip)
     }
 
     /// Returns the node that the actor lives on.
@@ -169,10 +169,10 @@ impl<'a, A: Actor> Context<'a, A> {
     }
 
     /// Has [`Actor::exited_with`] called once: when `peer` ends or does not exist, when the connection to its node
-    /// breaks, or when a message to it is dropped on the way. Linking twice is linking once.
+    /// breaks, or when a message between the two is dropped on the way. Linking twice is linking once.
     ///
-    /// The peer's node is asked by a message to report the end. A node of Apache Mesos ignores that, and no node can
-    /// report to one without a port. Such a link ends only with the connection.
+    /// Heartbeats notice a dead machine within half of [`Limits::peer_silence`](crate::Limits::peer_silence), a minute by
+    /// default. A node of Apache Mesos reports no actor's end, so a link to it ends only with the connection.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -210,21 +210,22 @@ impl<'a, A: Actor> Context<'a, A> {
     }
 
     /// Links over a new connection, for when the present one may be half open. The end of the old
-    /// connection is not reported, and its last messages may be lost or late, also those of other linked actors.
+    /// connection is not reported, and its last messages may be lost or late, also those of other linked actors. Messages
+    /// that have waited through the previous relink are dropped.
     pub fn relink(&mut self, peer: &Pid) {
-        self.core.node.reconnect(peer.address);
+        self.core.node.reconnect(peer.address, LinkScope::Actor);
         self.link(peer);
     }
 
     /// Links as libprocess does, for the protocols of Mesos: the link to an actor of another node sends nothing, and
-    /// ends only with the connection.
+    /// ends only with the connection. A connection that it opens serves one way and has no heartbeats.
     pub fn link_node(&mut self, peer: &Pid) {
         (self.core.node).link(&self.core.mailbox, peer, LinkScope::Node);
     }
 
     /// Like [`link_node`](Self::link_node), over a new connection. The end of the old one is not reported.
     pub fn relink_node(&mut self, peer: &Pid) {
-        self.core.node.reconnect(peer.address);
+        self.core.node.reconnect(peer.address, LinkScope::Node);
         self.link_node(peer);
     }
 

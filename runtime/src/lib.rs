@@ -66,7 +66,8 @@
 //! `libprocess/reader.rs`, and `node/sending.rs` puts them into the receiver's `mailbox.rs`. `host.rs` calls the
 //! handler that `actor.rs` has kept.
 //!
-//! A message to another node goes from `node/sending.rs` to `peer/connection.rs`.
+//! A message to another node goes from `node/sending.rs` to `peer/sending.rs`. Between two of our nodes, one connection
+//! serves both ways, and `peer/reader.rs` reads it.
 
 mod actor;
 mod address;
@@ -88,6 +89,7 @@ mod observe;
 pub mod open_files;
 mod peer;
 mod platform;
+mod refusal;
 mod reply;
 mod request;
 mod server;
@@ -116,6 +118,7 @@ pub use observe::{
     introspection::publish_version,
     trace::{TRACE_REPORT, Trace},
 };
+pub use refusal::{Refusal, Refused};
 pub use reply::Reply;
 pub use request::{AskError, Request};
 pub use runtime_core::{

@@ -44,7 +44,8 @@ pub struct Limits {
     /// Maximum size of messages that wait for an actor. Then connections that bring more are not
     /// read.
     pub mailbox_bytes: usize,
-    /// Maximum size of messages that wait for one peer. Further ones are dropped.
+    /// Maximum size of messages that wait for one peer. Further ones are dropped. Responses to requests still wait,
+    /// until all peers together have half of their limit.
     pub peer: usize,
     /// Maximum size of messages that wait for all peers together. Then messages to those are
     /// dropped for which more than a megabyte waits.
@@ -53,6 +54,9 @@ pub struct Limits {
     pub connect_time: Duration,
     /// Maximum time without a response from a peer. Then its connection counts as broken. Longer than a
     /// master waits for the pings of a busy agent.
+    ///
+    /// Heartbeats end a [link](crate::Context::link) to a dead machine within half of this time. A peer that is silent
+    /// for less than a third of it keeps its links.
     pub peer_silence: Duration,
     /// Time for which an idle connection to a peer is kept when no actor is linked over it.
     pub peer_idle: Duration,

@@ -26,7 +26,7 @@ pub enum ExitReason {
     Panicked(String),
     /// Its node has no actor of that name. It may have ended earlier.
     Unknown,
-    /// The connection to its node has failed, or a message to it was dropped on the way. It may still run.
+    /// The connection to its node has failed, or a message to or from it was dropped on the way. It may still run.
     ConnectionLost,
 }
 
@@ -102,6 +102,11 @@ impl Links {
                 linker.push("exited", Event::Exited(Pid { id, address }, reason.clone()));
             }
         }
+    }
+
+    /// Returns the ids of the linkers.
+    pub(crate) fn linkers(&self) -> impl Iterator<Item = ActorId> {
+        self.linkers.keys().map(|(linker, _)| linker.clone())
     }
 
     /// Returns `linker -> linked` for every living linker.

@@ -6,7 +6,6 @@ use std::any::Any;
 use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::mem::take;
-use std::net::IpAddr;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Instant;
 
@@ -18,15 +17,16 @@ use tokio::sync::SetOnce;
 use crate::limits::Limits;
 use crate::links::{ExitReason, Links};
 use crate::observe::{Activity, Kind, Marker, Waiting, is_request};
+use crate::peer::Origin;
 use crate::sync::lock;
 
 /// An event for an actor.
 pub(crate) enum Event {
-    /// A message from another actor. `peer` is where the connection comes from, if the message crossed one.
+    /// A message from another actor. `peer` is the connection by which it came, if it crossed one.
     Message {
         from: Pid,
         body: Body,
-        peer: Option<IpAddr>,
+        peer: Option<Origin>,
     },
     /// An HTTP request, as a boxed [`Call`](crate::context::Call) of its endpoint.
     Request(Box<dyn Any + Send>),

@@ -12,9 +12,9 @@ use tokio::time::timeout;
 use tracing::{debug, warn};
 
 use crate::limits::Limits;
-use crate::links::remote::is_link_message;
 use crate::metrics::{Counter, Metrics};
 use crate::node::Node;
+use crate::peer::control::is_control_message;
 use crate::tls::{MessageGuard, PeerCertificate, Tls, TlsError, check_sender};
 use crate::world::{Socket, World};
 
@@ -188,6 +188,11 @@ impl Node {
             .get_or_init(|| Box::new(guard));
     }
 
+    /// Returns whether the certificate of a node that this one dials is verified, so that its messages can rely on it.
+    pub(crate) fn verifies_servers(&self) -> bool {
+        matches!(&self.inner.network.tls, Ok(Some(tls)) if tls.verifies_servers())
+    }
+
     /// Returns whether messages of other nodes need a certificate.
     pub(crate) fn checks_senders(&self) -> bool {
         self.inner.network.message_guard.get().is_some() || self.requires_sender_certificates()
@@ -203,7 +208,7 @@ impl Node {
             return Ok(());
         }
         let guard = self.inner.network.message_guard.get();
-        let guard = guard.filter(|_| !is_link_message(&message.name));
+        let guard = guard.filter(|_| !is_control_message(&message.name));
         check_sender(certificate, message, guard.map(Box::as_ref)).inspect_err(|reason| {
             self.inner.network.refused_messages.increment();
             let (from, name) = (message.from.to_string(), &message.name);

@@ -31,7 +31,7 @@ use crate::metrics::{Counter, Metrics};
 use crate::network::Network;
 use crate::observe::{Drops, Marker, Recorder, Sampler};
 use crate::open_files;
-use crate::peer::Peers;
+use crate::peer::{Identity, Peers};
 use crate::platform::Platform;
 use crate::server::bodies::Bodies;
 use crate::server::places::Places;
@@ -111,25 +111,28 @@ impl std::fmt::Debug for Node {
 }
 
 impl Node {
-    /// Creates a node without a port. Its actors receive no messages from other nodes. For small
-    /// processes that only call others, such as executors.
+    /// Creates a node [without a port](Self::without_port), for clients, workers and executors.
     pub fn offline(world: World) -> Self {
-        Self::without_port(world, None)
+        Self::offline_in(world, None)
     }
 
     /// Creates a node without a port, whose encryption is not that of the process.
     pub fn offline_with(tls: Tls) -> Self {
-        Self::without_port(World::Real, Some(Arc::new(tls)))
+        Self::offline_in(World::Real, Some(Arc::new(tls)))
     }
 
-    fn without_port(world: World, tls: Option<Arc<Tls>>) -> Self {
-        let nowhere = SocketAddr::from(([0, 0, 0, 0], 0));
-        let config = NodeConfig {
+    fn offline_in(world: World, tls: Option<Arc<Tls>>) -> Self {
+        Self::without_port(NodeConfig {
             world,
             tls,
-            ..NodeConfig::new(nowhere)
-        };
-        Self::create(config, nowhere, None)
+            ..NodeConfig::new(([0, 0, 0, 0], 0).into())
+        })
+    }
+
+    /// Creates a node that doesn't listen, whatever addresses `config` has. Its actors can ask and link, and are
+    /// reached by the nodes that it has a connection to. Its address is unique, and has the port 0.
+    pub fn without_port(config: NodeConfig) -> Self {
+        Self::create(config, ([0, 0, 0, 0], 0).into(), None)
     }
 
     /// Creates a node that doesn't listen yet. `ports` replace its own.
@@ -139,6 +142,11 @@ impl Node {
         ports: Option<Ports<'_>>,
     ) -> Self {
         config.limits = config.limits.with_finite_times();
+        let identity = Identity(config.world.secret());
+        let address = match address.port() {
+            0 => identity.address(),
+            _ => address,
+        };
         let metrics = Metrics::new();
         if config.world.has_threads() {
             crate::system::publish(&metrics);
@@ -176,7 +184,7 @@ impl Node {
             actors: RwLock::default(),
             last_ids: Mutex::default(),
             shutdown: Shutdown::default(),
-            peers: Peers::new(address, &limits, &ports, &threads, &drops),
+            peers: Peers::new(address, identity, &limits, &ports, &threads, &drops),
             places: Places::new(connections, ports.metrics),
             bodies: Bodies::new(&limits, ports.metrics),
             marker: Marker::new(ports.recorder.clone().map(|it| it as Arc<dyn Sampler>)),
@@ -194,9 +202,11 @@ impl Node {
             #[cfg(feature = "http")]
             http,
         };
-        Self {
+        let node = Self {
             inner: Arc::new(inner),
-        }
+        };
+        node.inner.peers.attach(&node);
+        node
     }
 
     /// Returns the address in the pids of this node's actors.
@@ -393,8 +403,8 @@ impl Node {
     }
 
     /// Replaces the connection to another node.
-    pub(crate) fn reconnect(&self, address: SocketAddr) {
-        self.inner.peers.reconnect(address);
+    pub(crate) fn reconnect(&self, address: SocketAddr, scope: LinkScope) {
+        self.inner.peers.reconnect(address, scope);
     }
 }
 

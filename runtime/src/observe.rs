@@ -13,8 +13,8 @@ pub(crate) mod recorder;
 pub(crate) mod trace;
 
 pub(crate) use self::inspect::activity::{Activity, Pending};
-pub(crate) use self::inspect::drops::{Drops, Reason};
-pub(crate) use self::inspect::flows::is_request;
+pub(crate) use self::inspect::drops::{Drops, Reason, clip};
+pub(crate) use self::inspect::flows::{Flows, Place, is_request};
 pub(crate) use self::inspect::waiting::{Kind, Waiting, name_of};
 pub(crate) use self::mark::{Mark, Marker, Sampler};
 pub(crate) use self::recorder::{Handling, Notes, Recorder};

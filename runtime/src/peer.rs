@@ -1,56 +1,75 @@
-//! Outgoing connections to other nodes: one for each, on which messages are pipelined.
+//! Connections with other nodes, on which messages are pipelined.
 //!
-//! A connection is *persistent* while a living actor is linked over it. Otherwise it is closed
-//! when nothing has been sent for a while.
+//! Each address has at most one *route*: the connection on which its messages leave. Two of our nodes agree in the first
+//! message that a connection serves both ways. Responses, refusals and exits then return on it. It becomes the route back
+//! only when it has proved its address: by a key if that has no port, and otherwise by a question to that port.
+//!
+//! | file | job |
+//! | --- | --- |
+//! | `sending.rs` | queues messages and links, and reports gaps |
+//! | `dial.rs`, `accept.rs` | start a connection |
+//! | `connection.rs`, `reader.rs`, `watch.rs` | write, read and watch it, whoever has started it |
 //!
 //! Messages name their own senders, so anybody can make a node connect to any address by asking for
-//! a response. Therefore all connections share one client's [`Places`], until they are linked.
+//! a response. Therefore all dialled connections share one client's [`Places`], until they are linked.
 
+mod accept;
 mod connection;
+pub(crate) mod control;
+mod dial;
+mod identity;
 mod queue;
+mod reader;
+mod sending;
+mod state;
+mod table;
 mod view;
+mod watch;
 
-use std::collections::HashMap;
-use std::net::SocketAddr;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 
-use runtime_core::{ActorId, Codec, Message, Pid, libprocess};
-use tracing::{info, warn};
+use runtime_core::{ActorId, Pid};
 
-use self::connection::{Peer, State};
+pub(crate) use self::accept::Accepted;
+pub(crate) use self::identity::Identity;
+pub(crate) use self::reader::Reader;
+use self::state::End;
+pub(crate) use self::state::Peer;
+use self::table::Table;
 pub use self::view::PeerView;
-use crate::limits::{FAIR_SHARE, Limits};
-use crate::links::remote::{LINKS, Link, LinkingNodes};
-use crate::links::{ExitReason, LinkScope};
-use crate::mailbox::Mailbox;
+use crate::limits::Limits;
+use crate::links::remote::LINKS;
 use crate::metrics::Counter;
-use crate::node::{Ports, Threads};
-use crate::observe::inspect::drops::{Drops, Reason};
-use crate::observe::inspect::flows::{Flows, Place};
-use crate::observe::mark::Mark;
+use crate::node::{Inner, Node, Ports, Threads};
+use crate::observe::{Drops, Flows, Place};
 use crate::open_files;
 use crate::platform::Platform;
 use crate::server::places::Places;
 use crate::sync::lock;
 
-type ByAddress = HashMap<SocketAddr, Arc<Peer>>;
-
 /// The connections of a node.
 pub struct Peers {
     /// The sender of the node's own messages.
     me: Pid,
+    identity: Identity,
+    /// Weak, so that connections don't keep a node that nobody uses.
+    node: OnceLock<Weak<Inner>>,
+    /// Whether the node makes and accepts no handshakes, as earlier releases.
+    is_one_way: AtomicBool,
+    /// Whether the node accepts no handshakes of nodes without a port.
+    requires_ports: AtomicBool,
     limits: Limits,
     platform: Arc<dyn Platform>,
     connections_setting: &'static str,
     threads: Arc<Threads>,
     drops: Arc<Drops>,
-    by_address: Arc<Mutex<ByAddress>>,
+    table: Arc<Mutex<Table>>,
     totals: Arc<Totals>,
     places: Arc<Places>,
     /// Messages that have left this node, by sender and receiver.
     flows: Mutex<Flows>,
-    pub(crate) linking_nodes: LinkingNodes,
 }
 
 /// Counters of all connections of a node together.
@@ -63,9 +82,26 @@ struct Totals {
     broken: Counter,
 }
 
+/// The connection by which a message came.
+#[derive(Clone)]
+pub(crate) struct Origin {
+    /// The address of its other end.
+    pub(crate) ip: IpAddr,
+    /// Dangling unless the connection serves both ways.
+    peer: Weak<Peer>,
+}
+
+impl Origin {
+    pub(crate) fn one_way(ip: IpAddr) -> Self {
+        let peer = Weak::new();
+        Self { ip, peer }
+    }
+}
+
 impl Peers {
     pub(crate) fn new(
         address: SocketAddr,
+        identity: Identity,
         limits: &Limits,
         ports: &Ports<'_>,
         threads: &Arc<Threads>,
@@ -87,113 +123,57 @@ impl Peers {
             "runtime/peer_bytes_waiting",
             Box::new(move || read.waiting.load(Ordering::Relaxed) as f64),
         );
-        let by_address = Arc::<Mutex<ByAddress>>::default();
-        let read = Arc::clone(&by_address);
-        let count = move || lock(&read).len() as f64;
+        let table = Arc::<Mutex<Table>>::default();
+        let read = Arc::clone(&table);
+        let count = move || lock(&read).routes.len() as f64;
         metrics.gauge("runtime/peer_connections", Box::new(count));
         Arc::new(Self {
             me: Pid::new(LINKS, address),
+            identity,
+            node: OnceLock::new(),
+            is_one_way: AtomicBool::new(false),
+            requires_ports: AtomicBool::new(false),
             limits: limits.clone(),
             platform: Arc::clone(&ports.platform),
             connections_setting: ports.connections_setting,
             threads: Arc::clone(threads),
             drops: Arc::clone(drops),
-            by_address,
+            table,
             totals,
             places: Places::outgoing(limit, metrics),
             flows: Mutex::default(),
-            linking_nodes: LinkingNodes::default(),
         })
     }
 
-    /// Queues a message. It is dropped if too much waits for the peer.
-    pub(crate) fn send(
-        self: &Arc<Self>,
-        mark: Option<Mark>,
-        from: &Pid,
-        to: &Pid,
-        name: &str,
-        codec: Codec,
-        body: &[u8],
-    ) {
-        lock(&self.flows).count(from.id.as_str(), to.id.as_str(), Place::Node(to.address));
-        let traceparent = mark.map(|mark| mark.to_string());
-        let limits = &self.limits;
-        self.change(to.address, |state| {
-            let (queue, all) = (
-                &mut state.queue,
-                self.totals.waiting.load(Ordering::Relaxed),
-            );
-            if !queue.has_room(body.len(), limits.peer, all, limits.peers) {
-                if queue.drop_message() {
-                    let (peer, waiting) = (to.address, queue.bytes());
-                    warn!(%peer, waiting, name, "a peer reads too slowly: dropping messages to it");
-                }
-                self.note_drop(from, to, name, Reason::PeerFull);
-                // The receiver may be linked to the sender, or wait for this message as a response.
-                if let Some(exit) = self.linking_nodes.gap(to.address) {
-                    self.push_own(state, from, &Pid::new(LINKS, to.address), &exit);
-                }
-                return state.end_links(to, &ExitReason::ConnectionLost);
-            }
-            if let Some(dropped) = queue.recover() {
-                info!(peer = %to.address, dropped, "a peer reads again");
-            }
-            let added = queue.push(|out| {
-                let traceparent = traceparent.as_deref();
-                libprocess::encode_traced(traceparent, from, to, name, codec, body, out);
-            });
-            self.totals.waiting.fetch_add(added, Ordering::Relaxed);
-            self.totals.sent.increment();
-        });
+    /// Sets the node whose actors get the messages that arrive.
+    pub(crate) fn attach(&self, node: &Node) {
+        self.node.get_or_init(|| Arc::downgrade(&node.inner));
     }
 
-    /// Queues a message of the node itself.
-    pub(crate) fn send_own(self: &Arc<Self>, from: &Pid, to: &Pid, message: &impl Message) {
-        self.change(to.address, |state| {
-            _ = self.push_own(state, from, to, message)
-        });
+    /// Returns the node, unless it has been dropped.
+    fn node(&self) -> Option<Node> {
+        let inner = self.node.get()?.upgrade()?;
+        Some(Node { inner })
     }
 
-    /// Adds a message of the node itself to a queue, and returns whether it fits. These small messages have some room
-    /// beyond the limit, so that links work while a peer is behind.
-    fn push_own<M: Message>(&self, state: &mut State, from: &Pid, to: &Pid, message: &M) -> bool {
-        let mut body = Vec::new();
-        let fits = state.queue.bytes() <= self.limits.peer.saturating_add(FAIR_SHARE)
-            && message.encode(M::CODEC, &mut body).is_ok();
-        if fits {
-            let write = |out: &mut _| libprocess::encode(from, to, M::NAME, M::CODEC, &body, out);
-            (self.totals.waiting).fetch_add(state.queue.push(write), Ordering::Relaxed);
-        } else {
-            self.note_drop(from, to, M::NAME, Reason::PeerFull);
-        }
-        fits
-    }
-
-    /// Records a message that can't be sent, and ends the links that would have a gap.
-    pub(crate) fn drop_message(&self, from: &Pid, to: &Pid, name: &str, reason: Reason) {
-        self.note_drop(from, to, name, reason);
-        self.end_links(to, &ExitReason::ConnectionLost);
-    }
-
-    fn note_drop(&self, from: &Pid, to: &Pid, name: &str, reason: Reason) {
-        let now = self.platform.wall_time();
-        self.drops.note(now, &to.to_string(), name, from, reason);
+    fn has_port(&self) -> bool {
+        self.me.address.port() != 0
     }
 
     /// Returns whether the queue for a node is at most half full.
     pub(crate) fn has_room(&self, address: SocketAddr) -> bool {
-        let (own, all) = (
-            self.waiting_bytes(address),
-            self.totals.waiting.load(Ordering::Relaxed),
-        );
-        // After a drop, the queue's limit is halved until it accepts another message.
-        let is_dropping = || {
-            lock(&self.by_address)
-                .get(&address)
-                .is_some_and(|it| it.is_dropping())
+        let Some(route) = self.existing_route(address) else {
+            return true;
         };
-        own == 0 || (own <= self.limits.peer / 2 && all <= self.limits.peers / 2 && !is_dropping())
+        let queue = &lock(&route.state).queue;
+        let (own, all) = (queue.bytes(), self.totals.waiting.load(Ordering::Relaxed));
+        // After a drop, the queue's limit is halved until it accepts another message.
+        own == 0
+            || (own <= self.limits.peer / 2 && all <= self.limits.peers / 2 && !queue.is_full())
+    }
+
+    fn existing_route(&self, address: SocketAddr) -> Option<Arc<Peer>> {
+        lock(&self.table).routes.get(&address).cloned()
     }
 
     /// Counts a message to a party that is no actor.
@@ -206,117 +186,85 @@ impl Peers {
         lock(&self.flows).clone()
     }
 
-    /// Links `linker` to an actor of another node.
-    pub(crate) fn link(self: &Arc<Self>, linker: &Arc<Mailbox>, peer: &Pid, scope: LinkScope) {
-        self.change(peer.address, |state| {
-            if state.link(linker, peer, scope) {
-                self.ask_for_exit(state, peer.id.clone(), peer.address);
-            }
-        });
-    }
-
-    /// Asks a node to report the end of an actor.
-    fn ask_for_exit(&self, state: &mut State, id: ActorId, node: SocketAddr) {
-        let (actor, has_port) = (Pid::new(id, node), self.me.address.port() != 0);
-        if has_port && !self.push_own(state, &self.me, &actor, &Link { node }) {
-            state.end_links(&actor, &ExitReason::ConnectionLost);
-        }
-    }
-
-    /// Ends the links of [`LinkScope::Actor`] to an actor.
-    pub(crate) fn end_links(&self, actor: &Pid, reason: &ExitReason) {
-        if let Some(peer) = lock(&self.by_address).get(&actor.address) {
-            peer.change(|state| state.end_links(actor, reason));
-        }
-    }
-
-    /// Replaces the connection to a node. Links and waiting messages move to the new one. The end
-    /// of the old one is not reported.
-    pub(crate) fn reconnect(self: &Arc<Self>, address: SocketAddr) {
-        let mut peers = lock(&self.by_address);
-        if let Some(old) = peers.remove(&address) {
-            let mut fresh = old.replace();
-            for id in fresh.linked_actors() {
-                self.ask_for_exit(&mut fresh, id, address);
-            }
-            peers.insert(address, Peer::start(self, address, fresh));
-        }
-    }
-
-    /// Changes the state of a connection, which is made if there is none.
-    fn change(self: &Arc<Self>, address: SocketAddr, change: impl FnOnce(&mut State)) {
-        let mut peers = lock(&self.by_address);
-        let start = || Peer::start(self, address, State::default());
-        peers.entry(address).or_insert_with(start).change(change);
-    }
-
-    /// Waits until all messages that wait now have been written or lost.
+    /// Waits until all messages that wait now, and the exits of the actors that have ended, are written or lost.
     pub(crate) async fn flush(&self) {
-        let peers: Vec<_> = lock(&self.by_address).values().cloned().collect();
-        for peer in peers {
+        if let Some(node) = self.node() {
+            let is_alive = |id: &ActorId| node.find(id.as_str()).is_some();
+            for peer in ordered(&self.table, |_| true) {
+                peer.wait(|it| it.remote_links.keys().all(is_alive)).await;
+            }
+        }
+        for peer in ordered(&self.table, Peer::is_writable) {
             peer.flushed().await;
         }
     }
 
     /// Waits until all messages for one node have been written or lost.
     pub(crate) async fn flush_one(&self, address: SocketAddr) {
-        let peer = lock(&self.by_address).get(&address).cloned();
-        if let Some(peer) = peer {
-            peer.flushed().await;
+        if let Some(route) = self.existing_route(address) {
+            route.flushed().await;
+        }
+    }
+
+    /// Ends the connections on which this node writes messages, and lets no further one start.
+    pub(crate) async fn close(&self) {
+        lock(&self.table).is_closed = true;
+        let peers = ordered(&self.table, Peer::is_writable);
+        peers.iter().for_each(|it| it.abort(End::NodeClosed));
+        for peer in peers {
+            peer.wait(|_| false).await;
         }
     }
 
     /// Returns the number of bytes that wait for a peer.
     pub fn waiting_bytes(&self, address: SocketAddr) -> usize {
-        let peers = lock(&self.by_address);
-        peers.get(&address).map_or(0, |peer| peer.waiting_bytes())
+        let table = lock(&self.table);
+        table
+            .routes
+            .get(&address)
+            .map_or(0, |it| it.waiting_bytes())
     }
 
     /// Returns the peer for which the most bytes wait, and their number.
     pub fn slowest(&self) -> Option<(SocketAddr, usize)> {
-        let peers = lock(&self.by_address);
-        let waiting = |(address, peer): (&SocketAddr, &Arc<Peer>)| (peer.waiting_bytes(), *address);
-        let (bytes, address) = peers.iter().map(waiting).max()?;
-        Some((address, bytes))
+        let table = lock(&self.table);
+        let waiting = table.all().filter(|it| it.is_writable());
+        let waiting = waiting.map(|it| (it.waiting_bytes(), it.address));
+        waiting.max().map(|(bytes, address)| (address, bytes))
     }
 
     /// Describes all connections, ordered by address.
     pub fn view(&self) -> Vec<PeerView> {
-        let mut peers: Vec<_> = lock(&self.by_address).values().cloned().collect();
-        peers.sort_by_key(|peer| peer.address);
+        let peers = ordered(&self.table, Peer::is_writable);
         peers.iter().map(|peer| peer.view()).collect()
     }
 
     /// Describes the `limit` connections that are in the worst state. Also returns the number of all.
     pub fn worst(&self, limit: usize) -> (Vec<PeerView>, usize) {
-        let mut peers: Vec<_> = lock(&self.by_address).values().cloned().collect();
-        peers.sort_by_cached_key(|peer| (std::cmp::Reverse(peer.trouble()), peer.address));
+        let mut peers = ordered(&self.table, Peer::is_writable);
+        peers.sort_by_cached_key(|peer| std::cmp::Reverse(peer.trouble()));
         let views = peers.iter().take(limit).map(|peer| peer.view());
         (views.collect(), peers.len())
     }
-
-    /// Removes a connection that is idle. Returns false if it is used again.
-    fn retire(&self, peer: &Arc<Peer>) -> bool {
-        let mut peers = lock(&self.by_address);
-        let is_idle = peer.is_idle();
-        if is_idle {
-            remove(&mut peers, peer);
-        }
-        is_idle
-    }
-
-    /// Removes a connection that has ended. Returns its state.
-    fn forget(&self, peer: &Arc<Peer>) -> State {
-        let mut peers = lock(&self.by_address);
-        remove(&mut peers, peer);
-        peer.close()
-    }
 }
 
-/// Removes a connection, unless another one has taken its place.
-fn remove(peers: &mut ByAddress, peer: &Arc<Peer>) {
-    let is_it = |known: &Arc<Peer>| Arc::ptr_eq(known, peer);
-    if peers.get(&peer.address).is_some_and(is_it) {
-        peers.remove(&peer.address);
+/// Returns some connections, ordered by address and age.
+fn ordered(table: &Mutex<Table>, keep: fn(&Peer) -> bool) -> Vec<Arc<Peer>> {
+    let mut peers: Vec<_> = lock(table).all().filter(|it| keep(it)).cloned().collect();
+    peers.sort_by_key(|peer| (peer.address, peer.number));
+    peers
+}
+
+impl Node {
+    /// Refuses the messages of nodes without a port if senders need certificates, and otherwise can't answer them. For
+    /// a server whose rules rely on its senders' addresses.
+    pub fn require_sender_ports(&self) {
+        (self.inner.peers.requires_ports).store(true, Ordering::Relaxed);
+    }
+
+    /// Keeps a connection for each direction from now on, as Apache Mesos and earlier releases do. For tests.
+    #[doc(hidden)]
+    pub fn use_one_way_connections(&self) {
+        self.inner.peers.is_one_way.store(true, Ordering::Relaxed);
     }
 }

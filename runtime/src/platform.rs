@@ -11,6 +11,8 @@ use rand::{Rng as _, SeedableRng};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
+use crate::tls::PeerCertificate;
+
 /// Maximum number of connections that wait to be accepted, as in libprocess. The system's limit is
 /// lower (`net.core.somaxconn`).
 const BACKLOG: u32 = 500_000;
@@ -40,6 +42,11 @@ pub trait Platform: Send + Sync {
 pub trait Transport: AsyncRead + AsyncWrite + Send + Unpin + 'static {
     /// Waits until there may be something to read, or the end.
     fn poll_readable(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>>;
+
+    /// Returns the certificate that the other side has shown, whether it was verified or not.
+    fn peer_certificate(&self) -> Option<PeerCertificate> {
+        None
+    }
 }
 
 impl Transport for TcpStream {

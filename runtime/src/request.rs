@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use runtime_core::units::DurationText;
-use runtime_core::{Message, Pid};
+use runtime_core::{ActorId, Message, Pid};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tokio::sync::oneshot;
@@ -17,6 +17,8 @@ use crate::actor::{Actor, Declaration};
 use crate::context::Context;
 use crate::links::{ExitReason, LinkScope};
 use crate::node::Node;
+use crate::observe::is_request;
+use crate::refusal::{Refusal, Refused};
 
 /// A message that has a response. Send it with [`Context::ask`] or [`Node::ask`].
 ///
@@ -36,12 +38,34 @@ pub enum AskError {
     /// The receiver has ended or can't be reached. The request may have been handled.
     #[error("{0} {1}")]
     Exited(Pid, ExitReason),
-    /// The request was not sent, because no other node can respond to a node without a port.
-    #[error("a request to another node needs a node with a port: start it with Node::start")]
+    /// This node has no port, and the receiver's node can only respond to a port, as those of Apache Mesos and of
+    /// releases up to 1.12. The request may have been handled.
+    #[error(
+        "the other node can only respond to a node with a port: start this one with Node::start"
+    )]
     NoPort,
     /// The receiver has dropped the request's [`Reply`](crate::Reply).
     #[error("{0} has dropped the request without a response")]
     NoResponse(Pid),
+    /// The receiver has not taken the request.
+    #[error("{0} {1}")]
+    Refused(Pid, Refusal),
+    /// The receiver has responded, but the response can't be decoded, as the text explains.
+    #[error("the response of {0} can't be read: {1}")]
+    UnreadableResponse(Pid, String),
+}
+
+/// Tells the actor of a request that no response will come.
+pub(crate) struct Failed(pub(crate) AskError);
+
+runtime_core::local_message!(Failed = "runtime.Failed");
+
+/// Ends an actor with [`AskError::NoPort`] if it is that of a request.
+pub(crate) fn fail_without_port(node: &Node, id: &ActorId) {
+    if is_request(id.as_str()) && node.find(id.as_str()).is_some() {
+        let pid = node.pid(id.clone());
+        node.send_local_unfiltered(&pid, &pid, Failed(AskError::NoPort));
+    }
 }
 
 /// Tells an asker that no response will come: its reply was dropped, or a supervised actor has ended for this reason.
@@ -121,17 +145,19 @@ fn ask<R: Request>(
 ) -> impl Future<Output = Outcome<R>> + use<R> {
     let (sender, outcome) = oneshot::channel();
     let from = node.pid(format!("request-{uuid}").as_str());
-    if node.address().port() == 0 && to.address != node.address() {
-        let _ = sender.send(Err(AskError::NoPort));
     // A random name is never in use.
-    } else if let Ok(it) = node.spawn(
+    if let Ok(it) = node.spawn(
         from.id.clone(),
         Requester::<R>(Some(sender)),
         Placement::Here,
     ) {
         // The link comes first, so that it learns of a panic that the request causes.
         node.link(&it.mailbox, to, LinkScope::Actor);
-        node.send(&from, to, request);
+        if node.peers().cannot_answer(to.address) {
+            fail_without_port(node, &from.id);
+        } else {
+            node.send(&from, to, request);
+        }
     }
     let requester = EndOnDrop(node.clone(), from);
     async move {
@@ -182,6 +208,12 @@ impl<R: Request> Actor for Requester<R> {
                 requester.finish(Err(error), context);
             },
         );
+        declaration.on("A refusal.", |requester, from, it: Refused, context| {
+            requester.finish(Err(AskError::Refused(from.clone(), it.reason)), context);
+        });
+        declaration.on_local("A failure.", |requester, _, Failed(error), context| {
+            requester.finish(Err(error), context);
+        });
     }
 
     fn exited_with(&mut self, peer: &Pid, reason: ExitReason, context: &mut Context<'_, Self>) {

@@ -32,6 +32,8 @@ use crate::world::{Listener, Socket};
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Number of bytes in which the receiver of a connection's first message is looked for.
 const PEEK_BYTES: usize = 256;
+/// The environment variables that name the address of a node on all addresses, in the order of their precedence.
+const IP_VARIABLES: [&str; 2] = ["LIBPROCESS_ADVERTISE_IP", "LIBPROCESS_IP"];
 /// The response to plain requests if only encrypted ones are allowed.
 const PLAIN_REFUSED: &str = "This port only accepts encrypted connections. Use https. Programs of Mesos need \
                              `mesos login` or MESOS_LOGIN on a cluster from `mesos init`. On any other, set \
@@ -114,7 +116,8 @@ async fn start(config: NodeConfig) -> Result<Node, NodeError> {
     Ok(node)
 }
 
-/// Returns the address by which others reach a listener. For one on all addresses, it is that of the default route.
+/// Returns the address by which others reach a listener. For one on all addresses, it is that in the environment, or
+/// else that of the default route.
 pub(crate) fn reachable(bound: SocketAddr) -> SocketAddr {
     // `far` is reserved for documentation, so only the default route matches it.
     let (far, loopback): (IpAddr, IpAddr) = match bound.ip() {
@@ -125,6 +128,9 @@ pub(crate) fn reachable(bound: SocketAddr) -> SocketAddr {
             Ipv6Addr::LOCALHOST.into(),
         ),
     };
+    if let Some(ip) = IP_VARIABLES.into_iter().find_map(ip_variable) {
+        return SocketAddr::new(ip, bound.port());
+    }
     // Connecting a UDP socket sends nothing.
     let route = UdpSocket::bind((bound.ip(), 0))
         .and_then(|socket| socket.connect((far, 9)).and_then(|()| socket.local_addr()));
@@ -133,6 +139,14 @@ pub(crate) fn reachable(bound: SocketAddr) -> SocketAddr {
         loopback
     });
     SocketAddr::new(ip, bound.port())
+}
+
+/// Returns the address in an environment variable, unless it stands for all addresses.
+fn ip_variable(name: &str) -> Option<IpAddr> {
+    let text = std::env::var(name).ok().filter(|it| !it.is_empty())?;
+    let invalid = |_: &_| warn!("ignoring {name}, since '{text}' is no IP address");
+    let ip = text.parse::<IpAddr>().inspect_err(invalid).ok()?;
+    (!ip.is_unspecified()).then_some(ip)
 }
 
 /// Serves a node's port. Each thread accepts connections and serves them. Without threads, as in a simulation, the

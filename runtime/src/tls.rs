@@ -315,6 +315,11 @@ impl Tls {
         self.settings.require_senders
     }
 
+    /// Returns whether the certificates of servers are verified.
+    pub(crate) fn verifies_servers(&self) -> bool {
+        self.settings.verify_servers
+    }
+
     /// Returns whether plain connections are allowed, too.
     pub(crate) fn allows_plain(&self) -> bool {
         self.settings.downgrade

@@ -30,6 +30,7 @@ use tokio::time::Instant;
 use tokio_rustls::TlsStream;
 
 use crate::filter::MessageFilter;
+use crate::tls::PeerCertificate;
 
 /// The world that a node lives in. Actors never see it: they have a [`crate::Context`].
 #[derive(Debug)]
@@ -47,6 +48,8 @@ pub enum World {
 #[derive(Debug)]
 pub struct Simulated {
     seeds: Mutex<StdRng>,
+    /// Stands for the node's secret. It differs after a reboot with the same seed.
+    secret: u128,
     started: Instant,
     epoch: Duration,
     clock_steps: Arc<AtomicI64>,
@@ -58,7 +61,9 @@ impl World {
     /// present wall time since 1970.
     #[cfg(feature = "simulator")]
     pub fn simulated(seed: u64, epoch: Duration) -> Self {
+        let booted = epoch + turmoil::sim_elapsed().unwrap_or_default();
         Self::Simulated(Box::new(Simulated {
+            secret: (u128::from(seed) << 64) ^ booted.as_nanos(),
             seeds: Mutex::new(StdRng::seed_from_u64(seed)),
             started: Instant::now(),
             epoch,
@@ -120,6 +125,15 @@ impl World {
                 lock(&simulated.seeds).fill_bytes(&mut seed);
                 StdRng::from_seed(seed)
             }
+        }
+    }
+
+    /// Returns a secret for the node of this world.
+    pub(crate) fn secret(&self) -> u128 {
+        match self {
+            Self::Real => rand::RngExt::random(&mut Machine.rng()),
+            #[cfg(feature = "simulator")]
+            Self::Simulated(simulated) => simulated.secret,
         }
     }
 
@@ -233,6 +247,10 @@ macro_rules! delegate {
 }
 
 impl Transport for Socket {
+    fn peer_certificate(&self) -> Option<PeerCertificate> {
+        PeerCertificate::of(self)
+    }
+
     /// Simulated sockets can't tell: reading them waits.
     fn poll_readable(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match self {

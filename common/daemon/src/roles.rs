@@ -111,6 +111,8 @@ impl CertificateRoles {
     /// Guards the messages of a daemon's node, and watches the revoked certificates for changes.
     pub(crate) fn protect(self, actor: &str, node: &Node) {
         let (senders, revoked) = (Senders::of(actor), Arc::clone(&self.revoked));
+        // Machines are known, and removed, by the addresses in their pids.
+        node.require_sender_ports();
         node.guard_messages(move |certificate: &PeerCertificate, message| {
             if revoked.load().contains(&certificate.name) {
                 return Err("The client's certificate is revoked.".to_owned());

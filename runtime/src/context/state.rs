@@ -2,7 +2,6 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeSet, HashMap};
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,6 +16,7 @@ use crate::family::Ownership;
 use crate::mailbox::{Event, Mailbox};
 use crate::node::Node;
 use crate::observe::{Notes, Pending, is_request, mark};
+use crate::peer::Origin;
 
 /// Maximum number of unanswered requests that a supervised actor remembers. Those that it passes on to other actors
 /// stay among them.
@@ -40,8 +40,8 @@ pub(crate) struct Core<A: Actor> {
     /// The longest time for which its end is put off, while it is.
     pub(super) stop_delay: Option<Duration>,
     pub(super) stop_timer: Option<Timer>,
-    /// The address that the present message came from, if it crossed a connection.
-    pub(crate) peer: Option<IpAddr>,
+    /// The connection by which the present message came, if it crossed one.
+    pub(crate) peer: Option<Origin>,
     /// Additions to the record of the present event, while it is traced.
     pub(crate) notes: Option<Box<Notes>>,
     pub(crate) created: Instant,

@@ -14,10 +14,10 @@ pub enum RequestError {
     /// No response came within this time.
     #[error("no response within {}", DurationText(*.0))]
     TimedOut(Duration),
-    /// The receiver has ended, or the connection to its node has failed.
+    /// The receiver has ended or refused, its response can't be read, or the connection to its node has failed.
     #[error("{0} has ended or can't be reached")]
     Exited(Pid),
-    /// The node has no port.
+    /// See [`AskError::NoPort`].
     #[error("{}", AskError::NoPort)]
     NoPort,
 }
@@ -36,7 +36,10 @@ impl<A: Actor> Context<'_, A> {
         self.ask(to, request, timeout, |actor, response, context| {
             let response = response.map_err(|error| match error {
                 AskError::TimedOut(timeout) => RequestError::TimedOut(timeout),
-                AskError::Exited(pid, _) | AskError::NoResponse(pid) => RequestError::Exited(pid),
+                AskError::Exited(pid, _)
+                | AskError::NoResponse(pid)
+                | AskError::Refused(pid, _)
+                | AskError::UnreadableResponse(pid, _) => RequestError::Exited(pid),
                 AskError::NoPort => RequestError::NoPort,
             });
             then(actor, response, context);

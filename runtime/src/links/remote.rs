@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 
 use runtime_core::libprocess::Incoming;
 use runtime_core::{ActorId, Message, Pid};
@@ -15,10 +15,11 @@ use tokio::task::JoinSet;
 use super::ExitReason;
 use crate::mailbox::Mailbox;
 use crate::node::Node;
-use crate::observe::inspect::drops::Reason;
-use crate::sync::lock;
+use crate::observe::Reason;
+use crate::peer::Peer;
+use crate::refusal::Refused;
 
-/// The actor ID that a node uses as the sender of [`Link`] messages.
+/// The actor ID that a node uses as the sender and receiver of its own messages.
 pub(crate) const LINKS: &str = "__links__";
 
 /// Asks for an [`Exit`] when the receiver ends.
@@ -38,86 +39,56 @@ pub(crate) struct Exit {
 
 runtime_core::message!(Link = "runtime.Link", Exit = "runtime.Exit");
 
-/// Returns whether nodes handle the messages of this name themselves.
-pub(crate) fn is_link_message(name: &str) -> bool {
-    name == Link::NAME || name == Exit::NAME
-}
-
-/// The nodes that have linked to actors of this one, each with the address by which it knows this node. An entry
-/// lasts as long as its [`RemoteLinks`].
-#[derive(Default)]
-pub(crate) struct LinkingNodes(Mutex<HashMap<SocketAddr, Weak<SocketAddr>>>);
-
-impl LinkingNodes {
-    fn add(&self, node: SocketAddr, known_as: SocketAddr) -> Arc<SocketAddr> {
-        let (mut nodes, known_as) = (lock(&self.0), Arc::new(known_as));
-        if nodes.len() == nodes.capacity() {
-            nodes.retain(|_, it| it.strong_count() > 0);
-        }
-        nodes.insert(node, Arc::downgrade(&known_as));
-        known_as
-    }
-
-    /// Returns the message that tells a node of a gap in an actor's messages, if that node has links.
-    pub(crate) fn gap(&self, node: SocketAddr) -> Option<Exit> {
-        Some(Exit {
-            node: *lock(&self.0).get(&node)?.upgrade()?,
-            reason: ExitReason::ConnectionLost,
-        })
-    }
-}
-
-/// The links that one accepted connection has brought. They end with it.
+/// The links that one connection has brought. They end with it.
 #[derive(Default)]
 pub(crate) struct RemoteLinks {
     linked: HashMap<ActorId, Weak<Mailbox>>,
-    /// Keeps the entry in [`LinkingNodes`], from the first link on.
-    entry: Option<Arc<SocketAddr>>,
     /// A task for each linked actor, which returns its name after reporting its end.
     reports: JoinSet<(ActorId, Weak<Mailbox>)>,
 }
 
 impl RemoteLinks {
-    /// Handles a [`Link`] or an [`Exit`].
-    pub(crate) fn handle(&mut self, node: &Node, from: &Pid, message: &Incoming) {
-        let (codec, body) = (message.codec, &message.body);
-        let handled = match message.name == Link::NAME {
-            true => Link::decode(codec, body).map(|it| self.add(node, from, &message.to, it.node)),
-            false => Exit::decode(codec, body).map(|it| {
+    /// Handles a [`Link`], an [`Exit`] or a [`Refused`] that came on the connection `peer`.
+    pub(crate) fn handle(&mut self, node: &Node, peer: &Arc<Peer>, from: &Pid, message: &Incoming) {
+        let (codec, body, to) = (message.codec, &message.body, &message.to);
+        let handled = match message.name.as_str() {
+            Link::NAME => Link::decode(codec, body).map(|it| self.add(node, peer, to, it.node)),
+            Exit::NAME => Exit::decode(codec, body).map(|it| {
                 let actor = Pid::new(from.id.clone(), it.node);
                 node.peers().end_links(&actor, &it.reason);
             }),
+            Refused::NAME => Refused::decode(codec, body).map(|it| node.take_refusal(from, to, it)),
+            _ => Ok(()),
         };
         if let Err(error) = handled {
             let reason = Reason::Undecodable(error.to_string());
-            node.dropped(message.to.as_str(), &message.name, from, reason);
+            node.dropped(to.as_str(), &message.name, from, reason);
         }
     }
 
-    fn add(&mut self, node: &Node, linker: &Pid, id: &ActorId, known_as: SocketAddr) {
+    fn add(&mut self, node: &Node, peer: &Arc<Peer>, id: &ActorId, known_as: SocketAddr) {
         while let Some(Ok((id, ended))) = self.reports.try_join_next() {
             if self.linked.get(&id).is_some_and(|it| it.ptr_eq(&ended)) {
                 self.linked.remove(&id);
             }
         }
-        let nodes = &node.inner.peers.linking_nodes;
-        (self.entry).get_or_insert_with(|| nodes.add(linker.address, known_as));
-        let (here, from, to) = (node.clone(), node.pid(id.clone()), linker.clone());
-        let report = move |reason| {
-            let exit = Exit {
-                node: known_as,
-                reason,
-            };
-            here.inner.peers.send_own(&from, &to, &exit);
-        };
+        let peers = &node.inner.peers;
+        peers.add_remote_link(peer, id, known_as);
         let Some(mailbox) = node.find(id.as_str()) else {
-            return report(ExitReason::Unknown);
+            // The report of an actor that has just ended is on its way, with the better reason.
+            if !self.linked.contains_key(id) {
+                peers.report_exit(peer, id, ExitReason::Unknown);
+            }
+            return;
         };
         let (id, weak) = (id.clone(), Arc::downgrade(&mailbox));
         let before = self.linked.insert(id.clone(), weak.clone());
         if before.is_none_or(|it| !it.ptr_eq(&weak)) {
+            let (peers, peer) = (Arc::clone(peers), Arc::clone(peer));
             self.reports.spawn_local(async move {
-                report(mailbox.ended().await);
+                let reason = mailbox.ended().await;
+                peers.drain_route(&peer).await;
+                peers.report_exit(&peer, &id, reason);
                 (id, weak)
             });
         }

@@ -18,7 +18,8 @@ pub struct NodeConfig {
     /// The address to listen on. Port 0 takes any free port.
     pub listen: SocketAddr,
     /// The address in pids, if it differs from `listen`. Port 0 is the port that the node listens
-    /// on. Without it, a node on `0.0.0.0` takes the address of the machine's default route.
+    /// on. Without it, a node on `0.0.0.0` takes the address in `LIBPROCESS_ADVERTISE_IP` or `LIBPROCESS_IP`, or else
+    /// that of the machine's default route.
     pub advertise: Option<SocketAddr>,
     /// The name by which clients reach this machine, if it differs from the system's.
     pub hostname: Option<String>,

@@ -1,7 +1,6 @@
 //! Sending messages from a node's actors, and waiting for room.
 
 use std::borrow::Cow;
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,12 +12,16 @@ use crate::filter::Mail;
 use crate::mailbox::{Body, Event, Mailbox};
 use crate::observe::inspect::drops::Reason;
 use crate::observe::inspect::waiting::{Kind, Waiting};
+use crate::peer::Origin;
 
 /// Polling interval while a mailbox is full.
 const MAILBOX_POLL_INTERVAL: Duration = Duration::from_millis(1);
+/// Size of the buffer in which a message is encoded at first. Most need no larger one.
+const USUAL_BODY_BYTES: usize = 256;
 
 impl Node {
-    /// Sends a message in the name of an actor.
+    /// Sends a message in the name of an actor. A response to a request waits for room, where another message would be
+    /// dropped.
     pub fn send<M: Message>(&self, from: &Pid, to: &Pid, message: M) {
         self.filter(from, to, M::NAME, message, Self::send_unfiltered);
     }
@@ -28,7 +31,7 @@ impl Node {
         if to.address == self.address() {
             return self.send_here(from, to, M::NAME.into(), Body::Local(Box::new(message)));
         }
-        let mut body = Vec::new();
+        let mut body = Vec::with_capacity(USUAL_BODY_BYTES);
         match message.encode(M::CODEC, &mut body) {
             Ok(()) => self.send_encoded(from, to, M::NAME, M::CODEC, &body),
             Err(error) => {
@@ -111,10 +114,12 @@ impl Node {
         to: &str,
         name: Cow<'static, str>,
         body: Body,
-        peer: Option<IpAddr>,
+        peer: Option<Origin>,
     ) -> Option<Arc<Mailbox>> {
         let Some(mailbox) = self.find(to) else {
-            self.dropped(to, &name, &from, Reason::NoSuchActor);
+            let reason = Reason::NoSuchActor;
+            self.refuse(peer.as_ref(), &from, &self.pid(to), &name, &reason);
+            self.dropped(to, &name, &from, reason);
             return None;
         };
         match mailbox.push(name, Event::Message { from, body, peer }) {

@@ -52,6 +52,8 @@ impl Node {
     async fn free_everything(self) {
         Mailbox::end_all(self.mailboxes()).await;
         self.flush(FLUSH_TIMEOUT).await;
+        // The connections can't end in order if their thread has ended.
+        let _ = tokio::time::timeout(FLUSH_TIMEOUT, self.inner.peers.close()).await;
         self.inner.threads.stop().await;
         self.close();
         // Only the first call of `shutdown` gets here.

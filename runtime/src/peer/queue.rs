@@ -1,6 +1,8 @@
-//! The bounded queue of encoded messages for one peer.
+//! The bounded queue of encoded messages for one connection.
 
-use bytes::{Bytes, BytesMut};
+use std::mem::{swap, take};
+
+use bytes::BytesMut;
 use runtime_core::http::Limits;
 use runtime_core::libprocess::{Incoming, MessageReader, Received};
 
@@ -9,15 +11,41 @@ use crate::limits::FAIR_SHARE;
 /// Encoded messages, one behind the other, so that a burst becomes one write.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
-    waiting: Vec<u8>,
-    waiting_messages: u64,
-    /// Bytes and messages that are being written.
-    writing: Bytes,
-    writing_messages: u64,
+    encoded: Vec<u8>,
+    /// The size of `encoded`.
+    waiting: Size,
+    /// The size of its front, which has waited for an earlier connection.
+    moved: Size,
+    writing: Size,
+    /// While the queue is paused, the only bytes that are still written.
+    paused: Option<Vec<u8>>,
     sent: u64,
     dropped: u64,
     /// Messages dropped since the queue became full. `None` while there is room.
     dropping: Option<u64>,
+}
+
+/// The size of some messages.
+#[derive(Debug, Default, Clone, Copy)]
+struct Size {
+    messages: u64,
+    bytes: usize,
+    /// The bytes of responses that were taken beyond the limit. They leave the room for other messages.
+    excess: usize,
+}
+
+impl Size {
+    fn add(&mut self, other: Self) {
+        self.messages += other.messages;
+        self.bytes += other.bytes;
+        self.excess += other.excess;
+    }
+
+    fn subtract(&mut self, other: Self) {
+        self.messages -= other.messages;
+        self.bytes -= other.bytes;
+        self.excess -= other.excess;
+    }
 }
 
 impl Queue {
@@ -27,7 +55,7 @@ impl Queue {
     /// A full queue has room again when half of it is gone, so that it does not change its state
     /// with each message.
     pub(super) fn has_room(&self, size: usize, limit: usize, all: usize, all_limit: usize) -> bool {
-        let bytes = self.bytes().saturating_add(size);
+        let bytes = self.limited_bytes().saturating_add(size);
         let limit = match self.dropping {
             Some(_) if self.bytes() > 0 => limit / 2,
             _ => limit,
@@ -43,67 +71,86 @@ impl Queue {
         is_first
     }
 
-    /// Notes that there is room. Returns the number of messages dropped before, the first time.
-    pub(super) fn recover(&mut self) -> Option<u64> {
+    /// Counts a message of an actor that is taken. Returns the number of messages dropped before, the first time.
+    pub(super) fn admit_message(&mut self) -> Option<u64> {
+        self.sent += 1;
         self.dropping.take()
     }
 
     /// Adds a message. Returns its size.
-    pub(super) fn push(&mut self, write: impl FnOnce(&mut Vec<u8>)) -> usize {
-        let before = self.waiting.len();
-        write(&mut self.waiting);
-        self.waiting_messages += 1;
-        self.sent += 1;
-        self.waiting.len() - before
+    pub(super) fn push(&mut self, is_excess: bool, write: impl FnOnce(&mut Vec<u8>)) -> usize {
+        write(&mut self.encoded);
+        let bytes = self.encoded.len() - self.waiting.bytes;
+        self.waiting.add(Size {
+            messages: 1,
+            bytes,
+            excess: if is_excess { bytes } else { 0 },
+        });
+        bytes
     }
 
-    /// Returns all waiting bytes, to be written. They count as waiting until
+    /// Moves all waiting bytes into an empty batch, to be written. They count as waiting until
     /// [`finish`](Self::finish).
-    pub(super) fn take(&mut self) -> Bytes {
-        self.writing = std::mem::take(&mut self.waiting).into();
-        self.writing_messages = std::mem::take(&mut self.waiting_messages);
-        self.writing.clone()
+    pub(super) fn take(&mut self, batch: &mut Vec<u8>) {
+        if let Some(last) = &mut self.paused {
+            return swap(batch, last);
+        }
+        swap(batch, &mut self.encoded);
+        (self.writing, self.moved) = (take(&mut self.waiting), Size::default());
     }
 
     /// Notes that the taken bytes have been written. Returns their number.
     pub(super) fn finish(&mut self) -> usize {
-        self.writing_messages = 0;
-        std::mem::take(&mut self.writing).len()
+        take(&mut self.writing).bytes
     }
 
-    /// Reads the messages that wait or are being written. Keeping their names as they are added would slow each down.
-    pub(super) fn into_messages(self) -> impl Iterator<Item = Incoming> {
-        let mut buffer = BytesMut::from(self.writing);
-        buffer.extend_from_slice(&self.waiting);
-        let mut reader = MessageReader::new(Limits {
-            head_bytes: usize::MAX,
-            body_bytes: u64::MAX,
-            ..Limits::default()
-        });
-        let next = move || match reader.read(&mut buffer) {
-            Ok(Received::Message { message, .. }) => Some(message),
-            _ => None,
-        };
-        std::iter::from_fn(next).flatten()
+    /// Holds all messages back, and has only `last` written.
+    pub(super) fn pause(&mut self, last: Vec<u8>) {
+        self.paused = Some(last);
     }
 
-    /// Moves the waiting messages, but not those being written, to a new connection's queue.
-    pub(super) fn move_waiting(&mut self) -> Self {
-        Self {
-            waiting: std::mem::take(&mut self.waiting),
-            waiting_messages: std::mem::take(&mut self.waiting_messages),
-            ..Self::default()
-        }
+    pub(super) fn resume(&mut self) {
+        self.paused = None;
+    }
+
+    /// Moves the waiting messages of an earlier connection behind those of this one.
+    pub(super) fn inherit(&mut self, earlier: &mut Self) {
+        self.encoded.append(&mut earlier.encoded);
+        self.sent += take(&mut earlier.sent);
+        self.waiting.add(take(&mut earlier.waiting));
+        earlier.moved = Size::default();
+    }
+
+    /// Notes that all waiting messages have waited for an earlier connection.
+    pub(super) fn mark_moved(&mut self) {
+        self.moved = self.waiting;
+    }
+
+    /// Removes the messages that have waited for an earlier connection.
+    pub(super) fn remove_moved(&mut self) -> Vec<u8> {
+        let moved = take(&mut self.moved);
+        self.waiting.subtract(moved);
+        self.encoded.drain(..moved.bytes).collect()
+    }
+
+    /// Removes all messages. Returns the waiting ones.
+    pub(super) fn clear(&mut self) -> Vec<u8> {
+        take(self).encoded
     }
 
     /// Returns the number of bytes that wait or are being written.
     pub(super) fn bytes(&self) -> usize {
-        self.waiting.len() + self.writing.len()
+        self.waiting.bytes + self.writing.bytes
+    }
+
+    /// Returns the number of bytes that count against the limit for one peer.
+    pub(super) fn limited_bytes(&self) -> usize {
+        self.bytes() - self.waiting.excess - self.writing.excess
     }
 
     /// Returns the number of messages that wait or are being written.
     pub(super) fn messages(&self) -> u64 {
-        self.waiting_messages + self.writing_messages
+        self.waiting.messages + self.writing.messages
     }
 
     /// Returns the number of messages taken so far.
@@ -121,12 +168,37 @@ impl Queue {
     }
 }
 
+/// Reads encoded messages that are lost. Keeping their names as they are added would slow each down.
+pub(super) fn decode(encoded: &[u8]) -> impl Iterator<Item = Incoming> + use<> {
+    let mut buffer = BytesMut::from(encoded);
+    let mut reader = MessageReader::new(Limits {
+        head_bytes: usize::MAX,
+        body_bytes: u64::MAX,
+        ..Limits::default()
+    });
+    let next = move || match reader.read(&mut buffer) {
+        Ok(Received::Message { message, .. }) => Some(message),
+        _ => None,
+    };
+    std::iter::from_fn(next).flatten()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn push(queue: &mut Queue, size: usize) -> usize {
-        queue.push(|out| out.resize(out.len() + size, 0))
+        queue.push(false, |out| out.resize(out.len() + size, 0))
+    }
+
+    fn push_text(queue: &mut Queue, text: &str) {
+        queue.push(false, |out| out.extend_from_slice(text.as_bytes()));
+    }
+
+    fn taken(queue: &mut Queue) -> Vec<u8> {
+        let mut batch = Vec::new();
+        queue.take(&mut batch);
+        batch
     }
 
     #[test]
@@ -135,16 +207,17 @@ mod tests {
         let has_room = |queue: &Queue| queue.has_room(10, 100, 0, usize::MAX);
         for _ in 0..10 {
             assert!(has_room(&queue));
-            assert_eq!(push(&mut queue, 10), 10);
+            assert_eq!((queue.admit_message(), push(&mut queue, 10)), (None, 10));
         }
         assert!(!has_room(&queue));
         assert!(queue.drop_message() && !queue.drop_message());
-        assert_eq!(queue.take().len(), 100);
+        assert_eq!(taken(&mut queue).len(), 100);
         assert!(!has_room(&queue), "bytes being written count");
         assert_eq!(queue.finish(), 100);
         assert!(has_room(&queue));
-        assert_eq!((queue.recover(), queue.recover()), (Some(2), None));
         assert_eq!((queue.sent(), queue.dropped()), (10, 2));
+        assert_eq!(queue.admit_message(), Some(2));
+        assert_eq!(queue.admit_message(), None);
     }
 
     #[test]
@@ -155,15 +228,19 @@ mod tests {
     }
 
     #[test]
-    fn bytes_being_written_never_move() {
-        let mut queue = Queue::default();
-        queue.push(|out| out.extend_from_slice(b"first"));
-        assert_eq!(queue.take(), "first");
-        queue.push(|out| out.extend_from_slice(b"second"));
-        assert_eq!((queue.bytes(), queue.messages()), (11, 2));
-        let mut moved = queue.move_waiting();
-        assert_eq!((queue.bytes(), queue.messages()), (5, 1));
-        assert_eq!(moved.take(), "second");
+    fn bytes_being_written_never_move_and_others_only_once() {
+        let (mut first, mut second) = (Queue::default(), Queue::default());
+        push_text(&mut first, "first");
+        assert_eq!(taken(&mut first), b"first");
+        push_text(&mut first, "second");
+        assert_eq!((first.bytes(), first.messages()), (11, 2));
+        second.inherit(&mut first);
+        second.mark_moved();
+        assert_eq!((first.bytes(), first.messages()), (5, 1));
+        push_text(&mut second, "third");
+        assert_eq!(second.remove_moved(), b"second");
+        assert_eq!((second.bytes(), second.messages()), (5, 1));
+        assert_eq!(taken(&mut second), b"third");
     }
 
     #[test]

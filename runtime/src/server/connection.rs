@@ -1,4 +1,4 @@
-//! One accepted connection, for as long as it brings messages of other nodes.
+//! One accepted connection, for as long as it brings messages of other nodes that each get a response.
 
 use std::future::poll_fn;
 use std::io;
@@ -10,17 +10,19 @@ use std::time::Duration;
 use bytes::BytesMut;
 use runtime_core::Pid;
 use runtime_core::libprocess::{
-    ACCEPTED, Incoming, MessageReader, Peer, Received, Refusal, write_response,
+    ACCEPTED, Handshake, Incoming, MessageReader, Peer, Received, Refusal, write_response,
 };
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{Instant, timeout, timeout_at};
 use tracing::debug;
 
-use crate::links::remote::{RemoteLinks, is_link_message};
+use crate::links::remote::RemoteLinks;
 use crate::mailbox::{Body, Mailbox};
 use crate::node::Node;
-use crate::observe::inspect::drops::Reason;
+use crate::observe::Reason;
 use crate::observe::mark::{self, Mark};
+use crate::peer::control::{CONFIRM, is_control_message};
+use crate::peer::{Accepted, Origin, Reader};
 use crate::platform::Transport;
 use crate::server::places::{Place, Use};
 
@@ -30,7 +32,7 @@ pub const LINGER_TIME: Duration = Duration::from_secs(2);
 /// The response to a sender whose address is unknown or forged.
 pub const BAD_SENDER: &str = "The sender's address is not acceptable.";
 /// Number of bytes to read at once.
-const READ_BYTES: usize = 16 << 10;
+pub(crate) const READ_BYTES: usize = 16 << 10;
 /// Minimum time between two writes of responses to libprocess, which only discards them. A write for each message
 /// would double the system calls and wake-ups of a quick exchange.
 const RESPONSE_INTERVAL: Duration = Duration::from_millis(2);
@@ -44,6 +46,8 @@ enum End {
     Http,
     /// The connection ends after the responses.
     Last,
+    /// The connection serves both ways, beginning with this message from this address.
+    TwoWay(Box<(Handshake, Incoming, SocketAddr)>),
 }
 
 /// The reader of an accepted connection.
@@ -54,7 +58,7 @@ pub struct Connection<'n, S> {
     /// `None` if another thread keeps the place.
     place: Option<&'n mut Place>,
     /// Boxed, since most connections bring none.
-    links: Option<Box<RemoteLinks>>,
+    links: Option<Box<(RemoteLinks, Accepted)>>,
     check: MessageCheck<'n>,
     buffer: BytesMut,
     reader: MessageReader,
@@ -102,10 +106,22 @@ impl<'n, S: Transport> Connection<'n, S> {
         match self.read_messages().await {
             Ok(End::Http) => return true,
             Ok(End::Last) => self.close().await,
+            Ok(End::TwoWay(first)) => Box::pin(self.serve_two_way(*first)).await,
             // The peer has gone.
             Err(_) => {}
         }
         false
+    }
+
+    async fn serve_two_way(
+        &mut self,
+        (handshake, first, remote): (Handshake, Incoming, SocketAddr),
+    ) {
+        let claimed = first.from.pid().map_or(remote, |it| it.address);
+        let accepted = self.node.inner.peers.accept(claimed, Some(handshake));
+        let (input, check) = ((&mut self.buffer, &mut self.reader), self.check);
+        let check = |_: &Node, message: &Incoming| check(message);
+        (accepted.serve(first, &mut self.socket, input, remote, &check)).await;
     }
 
     /// Returns the socket, and the bytes that were read from it after the last message.
@@ -130,16 +146,22 @@ impl<'n, S: Transport> Connection<'n, S> {
         loop {
             match self.reader.read(&mut self.buffer) {
                 Ok(Received::Message {
-                    message,
+                    mut message,
                     keep_alive,
                 }) => {
                     (began, is_first) = (None, false);
                     self.note(Use::Calls);
+                    let handshake = message.as_mut().ok().and_then(|it| self.handshake(it));
                     if let Ok(Err(reason)) = message.as_ref().map(self.check) {
                         self.refuse(403, &reason);
                         return Ok(End::Last);
                     }
-                    self.take(message).await?;
+                    match (handshake, message) {
+                        (Some((handshake, remote)), Ok(first)) => {
+                            return Ok(End::TwoWay(Box::new((handshake, first, remote))));
+                        }
+                        (_, message) => self.take(message).await?,
+                    }
                     if !keep_alive {
                         return Ok(End::Last);
                     }
@@ -190,6 +212,20 @@ impl<'n, S: Transport> Connection<'n, S> {
         }
     }
 
+    /// Returns the handshake of a message if it is accepted, and the address that the connection comes from.
+    fn handshake(&mut self, message: &mut Incoming) -> Option<(Handshake, SocketAddr)> {
+        let (handshake, remote) = (self.reader.take_handshake()?, self.peer?);
+        let is_elsewhere =
+            |from: &Pid| from.address.port() != 0 && from.address.ip() != remote.ip();
+        let is_forged = self.node.inner.require_peer_address_match
+            && message.from.pid().is_some_and(is_elsewhere);
+        if is_forged || !self.node.peers().accepts(&handshake, message) {
+            return None;
+        }
+        Reader::locate_sender(message, remote.ip().to_canonical());
+        Some((handshake, remote))
+    }
+
     fn note(&mut self, purpose: Use) {
         if let Some(place) = &mut self.place {
             place.note(purpose);
@@ -227,7 +263,7 @@ impl<'n, S: Transport> Connection<'n, S> {
         };
         let Some(from) = sender(self.node, &message.from, peer).await else {
             write_response(400, BAD_SENDER, false, &mut self.responses);
-            if is_link_message(&message.name) {
+            if is_control_message(&message.name) {
                 // Senders don't read responses. Only the connection's end tells them that the link has failed.
                 self.respond().await?;
                 return Err(io::ErrorKind::PermissionDenied.into());
@@ -236,9 +272,17 @@ impl<'n, S: Transport> Connection<'n, S> {
             (self.node).dropped(to, &message.name, &from, Reason::BadSender);
             return Ok(());
         };
-        if is_link_message(&message.name) {
-            let links = self.links.get_or_insert_default();
-            links.handle(self.node, &from, &message);
+        let peers = &self.node.inner.peers;
+        if message.name == CONFIRM {
+            let is_own = Box::pin(peers.confirm(&from, &message)).await;
+            let status = if is_own { 200 } else { 404 };
+            write_response(status, "", false, &mut self.responses);
+            return Ok(());
+        }
+        if is_control_message(&message.name) {
+            let add = || Box::new((RemoteLinks::default(), peers.accept(from.address, None)));
+            let (links, accepted) = &mut **self.links.get_or_insert_with(add);
+            links.handle(self.node, &accepted.peer, &from, &message);
             self.responses.extend_from_slice(ACCEPTED);
             return Ok(());
         }
@@ -342,13 +386,23 @@ pub async fn sender(node: &Node, sender: &Peer, peer: SocketAddr) -> Option<Pid>
 /// Delivers a message from another node. Returns the receiver's mailbox, or `None` if there is no
 /// such actor.
 pub fn deliver(node: &Node, from: Pid, message: Incoming, peer: IpAddr) -> Option<Arc<Mailbox>> {
+    deliver_from(node, from, message, Origin::one_way(peer))
+}
+
+/// Like [`deliver`], for a message on any kind of connection.
+pub(crate) fn deliver_from(
+    node: &Node,
+    from: Pid,
+    message: Incoming,
+    origin: Origin,
+) -> Option<Arc<Mailbox>> {
     let cause = message.traceparent.as_deref().and_then(Mark::parse);
     let (to, name) = (message.to.as_str(), message.name.into());
     let body = Body::Encoded {
         codec: message.codec,
         bytes: message.body,
     };
-    mark::within(cause, || node.deliver(from, to, name, body, Some(peer)))
+    mark::within(cause, || node.deliver(from, to, name, body, Some(origin)))
 }
 
 /// Waits while a mailbox is full.

@@ -107,6 +107,10 @@ impl Tls {
         match *self {}
     }
 
+    pub(crate) fn verifies_servers(&self) -> bool {
+        match *self {}
+    }
+
     pub(crate) fn allows_plain(&self) -> bool {
         match *self {}
     }

@@ -19,3 +19,4 @@ mod requests;
 mod responses;
 mod simulated;
 mod small;
+mod two_way;

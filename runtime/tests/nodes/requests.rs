@@ -139,8 +139,9 @@ fn a_request_fails_early_if_no_response_can_come() {
         let exited = RequestError::Exited(local.pid().clone());
         assert_eq!(pending.await.unwrap(), Err(exited));
 
-        let offline = Node::offline(world(3));
-        let outcome = request(&spawn(&offline, "asker"), &remote, Double(1)).await;
+        node.use_one_way_connections();
+        let (offline, former) = (Node::offline(world(3)), asker.pid());
+        let outcome = request(&spawn(&offline, "asker"), former, Double(1)).await;
         assert_eq!(outcome.unwrap(), Err(RequestError::NoPort));
     });
 }

@@ -138,7 +138,7 @@ fn the_same_seed_gives_the_same_trace() {
 }
 
 #[test]
-fn an_unresponsive_peer_exits() {
+fn a_link_to_an_unresponsive_peer_ends_between_a_third_and_half_of_the_silence() {
     let trace = Trace::default();
     let mut simulation = turmoil::Builder::new()
         .rng_seed(1)
@@ -163,9 +163,9 @@ fn an_unresponsive_peer_exits() {
             trace,
         };
         node.spawn("pinger", pinger, Placement::Here)?;
-        tokio::time::sleep(silence).await;
+        tokio::time::sleep(silence / 3).await;
         assert!(notes.lock().unwrap().is_empty(), "it is waited for");
-        tokio::time::sleep(silence).await;
+        tokio::time::sleep(silence / 6).await;
         Ok(())
     });
     simulation.run().unwrap();

@@ -52,9 +52,16 @@ impl fmt::Display for Reason {
     }
 }
 
-fn clip(text: &str) -> &str {
+/// Shortens a text of another node.
+pub(crate) fn clip(text: &str) -> &str {
     let end = text.floor_char_boundary(MAX_REASON_BYTES);
     text.get(..end).unwrap_or_default()
+}
+
+/// Returns the node of a receiver that awaits a response, which is empty for this node.
+fn asker_node(receiver: &str) -> Option<&str> {
+    let (id, node) = receiver.split_once('@').unwrap_or((receiver, ""));
+    is_request(id).then_some(node)
 }
 
 /// Equal messages that were dropped.
@@ -117,13 +124,19 @@ impl Drops {
         }
         let reason = reason.to_string();
         let mut recent = lock(&self.recent);
-        // Each request has a sender of its own, and these would soon fill the list.
+        // Each request has a sender of its own, which also receives its response. These would soon fill the list.
         let is_same_sender = |known: &Pid| {
             let are_requests = is_request(known.id.as_str()) && is_request(from.id.as_str());
             known == from || (are_requests && known.address == from.address)
         };
+        let asker = asker_node(to);
+        let is_same_receiver =
+            |known: &str| known == to || (asker.is_some() && asker_node(known) == asker);
         let known = recent.iter().rposition(|it| {
-            it.name == name && it.to == to && it.reason == reason && is_same_sender(&it.from)
+            it.name == name
+                && it.reason == reason
+                && is_same_receiver(&it.to)
+                && is_same_sender(&it.from)
         });
         let count = known
             .and_then(|at| recent.remove(at))
@@ -160,14 +173,17 @@ mod tests {
     use crate::metrics::registry::Unpublished;
 
     #[test]
-    fn requests_of_one_node_share_a_row() {
+    fn requests_of_one_node_share_a_row_and_so_do_late_responses() {
         let drops = Drops::new(&Unpublished);
         for number in 0..3 {
             let id = format!("request-{}", uuid::Uuid::from_u128(number));
             let from = Pid::new(id.as_str(), ([127, 0, 0, 1], 1).into());
             drops.note(Duration::ZERO, "b", "Ask", &from, Reason::NoSuchActor);
+            let responder = Pid::new("b", from.address);
+            drops.note(Duration::ZERO, &id, "Late", &responder, Reason::NoSuchActor);
         }
-        assert!(matches!(&drops.list(None)[..], [one] if one.count == 3));
+        let counts: Vec<_> = drops.list(None).iter().map(|it| it.count).collect();
+        assert_eq!(counts, [3, 3]);
     }
 
     #[test]

@@ -196,7 +196,9 @@ fn remote_use_stale_link_is_noticed_by_sending() {
     runtime::run(async {
         let mut pair = pair().await;
         pair.linker.link(&pair.pid);
-        pair.relay.until(Seen::Opened(1)).await;
+        // The link's own message must have passed, or it would notice the loss.
+        pair.linker.send(&pair.pid, "before");
+        assert_eq!(pair.linkee.next().await, Told::Heard("before".to_owned()));
         pair.relay.lose();
         pair.linker.settle().await;
         assert!(pair.linker.told.is_empty(), "nothing tells of it yet");

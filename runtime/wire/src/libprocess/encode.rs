@@ -26,12 +26,7 @@ pub fn encode_traced(
     body: &[u8],
     out: &mut Vec<u8>,
 ) {
-    out.extend_from_slice(b"POST /");
-    if !to.id.as_str().is_empty() {
-        encode_if(to.id.as_str(), breaks_path_segment, out);
-        out.push(b'/');
-    }
-    encode_if(name, breaks_path, out);
+    write_target(to, name, out);
     // Some drivers look for `User-Agent` in the second line.
     out.extend_from_slice(b" HTTP/1.1\r\nUser-Agent: libprocess/");
     let start = out.len();
@@ -42,16 +37,11 @@ pub fn encode_traced(
     out.extend_from_slice(b"\r\nConnection: Keep-Alive\r\nHost: ");
     write_address(to.address, out);
     out.extend_from_slice(b"\r\n");
-    if codec != Codec::Protobuf {
-        // Writing to a vector does not fail.
-        let _ = write!(out, "Content-Type: {}\r\n", codec.content_type());
-    }
-    if let Some(traceparent) = traceparent {
-        let _ = write!(out, "traceparent: {traceparent}\r\n");
-    }
+    write_options(traceparent, codec, out);
     if body.is_empty() {
         out.extend_from_slice(b"\r\n");
     } else {
+        // Writing to a vector does not fail.
         let _ = write!(
             out,
             "Transfer-Encoding: chunked\r\n\r\n{:x}\r\n",
@@ -59,6 +49,51 @@ pub fn encode_traced(
         );
         out.extend_from_slice(body);
         out.extend_from_slice(b"\r\n0\r\n\r\n");
+    }
+}
+
+/// Like [`encode_traced`], without the headers that only libprocess needs. For connections that serve both ways.
+pub fn encode_short(
+    traceparent: Option<&str>,
+    from: &Pid,
+    to: &Pid,
+    name: &str,
+    codec: Codec,
+    body: &[u8],
+    out: &mut Vec<u8>,
+) {
+    write_target(to, name, out);
+    out.extend_from_slice(b" HTTP/1.1\r\nLibprocess-From: ");
+    write_sender(from, out);
+    out.extend_from_slice(b"\r\n");
+    write_options(traceparent, codec, out);
+    let mut length = itoa::Buffer::new();
+    write_header("Content-Length", length.format(body.len()), out);
+    out.extend_from_slice(b"\r\n");
+    out.extend_from_slice(body);
+}
+
+fn write_target(to: &Pid, name: &str, out: &mut Vec<u8>) {
+    out.extend_from_slice(b"POST /");
+    if !to.id.as_str().is_empty() {
+        encode_if(to.id.as_str(), breaks_path_segment, out);
+        out.push(b'/');
+    }
+    encode_if(name, breaks_path, out);
+}
+
+fn write_options(traceparent: Option<&str>, codec: Codec, out: &mut Vec<u8>) {
+    if codec != Codec::Protobuf {
+        write_header("Content-Type", codec.content_type(), out);
+    }
+    if let Some(traceparent) = traceparent {
+        write_header("traceparent", traceparent, out);
+    }
+}
+
+fn write_header(name: &str, value: &str, out: &mut Vec<u8>) {
+    for part in [name, ": ", value, "\r\n"] {
+        out.extend_from_slice(part.as_bytes());
     }
 }
 

@@ -8,7 +8,7 @@ use std::mem;
 use bytes::{Buf as _, Bytes, BytesMut};
 use thiserror::Error;
 
-use super::{ParsePeerError, Peer};
+use super::{Handshake, ParsePeerError, Peer};
 use crate::http::{BodyDecoder, Head, HeadScan, HttpError, Limits, Step};
 use crate::percent::{self, PercentError};
 use crate::{ActorId, Codec};
@@ -106,6 +106,9 @@ pub struct MessageReader {
     limits: Limits,
     state: State,
     is_from_libprocess: bool,
+    is_first: bool,
+    /// The handshake of the first message, until it is taken.
+    handshake: Option<Box<Handshake>>,
 }
 
 #[derive(Debug)]
@@ -132,6 +135,8 @@ impl MessageReader {
             limits,
             state: State::Head(HeadScan::default()),
             is_from_libprocess: false,
+            is_first: true,
+            handshake: None,
         }
     }
 
@@ -150,20 +155,30 @@ impl MessageReader {
                     _ => Ok(Received::Incomplete),
                 };
             };
-            let head = Head::parse(buffer.get(..length).unwrap_or_default(), &self.limits)?;
+            let bytes = buffer.get(..length).unwrap_or_default();
+            let head = Head::parse(bytes, &self.limits)?;
             if !is_message(&head) {
                 self.state = State::Head(HeadScan::default());
                 return Ok(Received::Http);
             }
-            let pending = Pending {
+            let mut pending = Pending {
                 message: read_head(&head),
                 keep_alive: head.keep_alive,
                 decoder: BodyDecoder::new(head.framing, self.limits.body_bytes),
                 body: BytesMut::new(),
             };
             self.is_from_libprocess = is_libprocess(&head);
+            if mem::take(&mut self.is_first) {
+                self.handshake = Handshake::find(bytes).map(Box::new);
+            }
             buffer.advance(length);
+            // Most messages arrive whole, and need no box.
+            self.state = State::Head(HeadScan::default());
+            if pending.read_body(buffer)? {
+                return Ok(pending.finish());
+            }
             self.state = State::Body(Box::new(pending));
+            return Ok(Received::Incomplete);
         }
         match mem::replace(&mut self.state, State::Head(HeadScan::default())) {
             State::Body(mut pending) => {
@@ -171,14 +186,15 @@ impl MessageReader {
                     self.state = State::Body(pending);
                     return Ok(Received::Incomplete);
                 }
-                let body = pending.body.freeze();
-                Ok(Received::Message {
-                    message: pending.message.map(|message| Incoming { body, ..message }),
-                    keep_alive: pending.keep_alive,
-                })
+                Ok(pending.finish())
             }
             State::Head(_) => Ok(Received::Incomplete),
         }
+    }
+
+    /// Returns the handshake that came with the connection's first message, once.
+    pub fn take_handshake(&mut self) -> Option<Handshake> {
+        self.handshake.take().map(|it| *it)
     }
 
     /// Returns whether no message has arrived in part.
@@ -230,6 +246,14 @@ fn read_head(head: &Head<'_>) -> Result<Incoming, Refusal> {
 }
 
 impl Pending {
+    fn finish(self) -> Received {
+        let body = self.body.freeze();
+        Received::Message {
+            message: self.message.map(|message| Incoming { body, ..message }),
+            keep_alive: self.keep_alive,
+        }
+    }
+
     /// Takes what has arrived of the body. Returns whether it is complete.
     fn read_body(&mut self, buffer: &mut BytesMut) -> Result<bool, HttpError> {
         loop {
@@ -245,11 +269,13 @@ impl Pending {
                 Step::Data { skip, length } => {
                     buffer.advance(skip);
                     let length = usize::try_from(length).unwrap_or(usize::MAX);
-                    let part = buffer.split_to(length.min(buffer.len()));
+                    let part = buffer.get(..length).unwrap_or(buffer);
                     self.decoder.take(part.len() as u64);
                     if self.message.is_ok() {
-                        self.body.extend_from_slice(&part);
+                        self.body.extend_from_slice(part);
                     }
+                    let length = part.len();
+                    buffer.advance(length);
                 }
             }
         }

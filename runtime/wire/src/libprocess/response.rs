@@ -9,6 +9,7 @@ pub const ACCEPTED: &[u8] = b"HTTP/1.1 202 Accepted\r\nContent-Length: 0\r\n\r\n
 /// `close`, it tells the client that the connection ends here.
 pub fn write_response(status: u16, text: &str, close: bool, out: &mut Vec<u8>) {
     let reason = match status {
+        200 => "OK",
         202 => "Accepted",
         400 => "Bad Request",
         404 => "Not Found",

@@ -1,9 +1,9 @@
-//! Fuzzes the reader for consecutive messages on a connection.
+//! Fuzzes the reader for consecutive messages on a connection, in both directions.
 
 use bytes::BytesMut;
 use runtime_core::Codec;
 use runtime_core::http::{HttpError, Limits};
-use runtime_core::libprocess::{self, MessageReader, Received};
+use runtime_core::libprocess::{self, FirstResponse, Handshake, MessageReader, Received, SWITCHED};
 
 use crate::pieces;
 
@@ -16,6 +16,7 @@ const LIMITS: Limits = Limits {
 /// The messages read from a stream, and the state at its end.
 #[derive(Debug, PartialEq)]
 struct Story {
+    handshake: Option<Handshake>,
     messages: Vec<Received>,
     end: Result<Received, HttpError>,
 }
@@ -24,20 +25,41 @@ fn read<'d>(parts: impl Iterator<Item = &'d [u8]>) -> Story {
     let mut reader = MessageReader::new(LIMITS);
     let mut buffer = BytesMut::new();
     let mut messages = Vec::new();
-    for part in parts {
+    let mut end = Ok(Received::Incomplete);
+    'parts: for part in parts {
         buffer.extend_from_slice(part);
         loop {
             match reader.read(&mut buffer) {
                 Ok(Received::Incomplete) => break,
                 Ok(message @ Received::Message { .. }) => messages.push(message),
-                end => return Story { messages, end },
+                other => {
+                    end = other;
+                    break 'parts;
+                }
             }
         }
     }
     Story {
+        handshake: reader.take_handshake(),
         messages,
-        end: Ok(Received::Incomplete),
+        end,
     }
+}
+
+/// Reads as a node that has dialled with a handshake: the first response, and the messages behind an agreement.
+fn read_way_back<'d>(
+    mut parts: impl Iterator<Item = &'d [u8]>,
+) -> Option<Result<Story, Option<u16>>> {
+    let mut buffer = BytesMut::new();
+    let response = parts.find_map(|part| {
+        buffer.extend_from_slice(part);
+        FirstResponse::take(&mut buffer)
+    })?;
+    let rest: Vec<&[u8]> = parts.collect();
+    Some(match response {
+        FirstResponse::Switched => Ok(read(std::iter::once(&buffer[..]).chain(rest))),
+        FirstResponse::Other(status) => Err(status),
+    })
 }
 
 /// Asserts that the result doesn't depend on how the stream is split, and that messages survive a
@@ -46,6 +68,8 @@ pub(crate) fn run(data: &[u8]) {
     let (seed, data) = pieces::seed(data);
     let story = read(std::iter::once(data));
     assert_eq!(story, read(pieces::cut(seed, data)), "cuts matter");
+    let back = read_way_back(std::iter::once(data));
+    assert_eq!(back, read_way_back(pieces::cut(seed, data)), "cuts matter");
     for received in &story.messages {
         let Received::Message {
             message: Ok(message),
@@ -67,7 +91,13 @@ pub(crate) fn run(data: &[u8]) {
             &message.body,
             &mut written,
         );
+        if let Some(handshake) = story.handshake {
+            handshake.add_to(&mut written);
+        }
         let again = read(std::iter::once(written.as_slice()));
+        if !again.messages.is_empty() {
+            assert_eq!(again.handshake, story.handshake);
+        }
         match again.messages.as_slice() {
             [
                 Received::Message {
@@ -105,8 +135,14 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         b"\x81\xa1n\x01",
         &mut plain,
     );
+    let (mut proposal, mut way_back) = (plain.clone(), [SWITCHED, &plain].concat());
+    libprocess::encode_short(None, &to, &from, "a.B", Codec::Json, b"1", &mut way_back);
+    Handshake::new(0xabc, 2, Some(7)).add_to(&mut proposal);
     pieces::with_cuts(&[
         &plain,
+        &proposal,
+        &way_back,
+        libprocess::ACCEPTED,
         b"POST /master/a.B HTTP/1.1\r\nLibprocess-From: x@10.0.0.1:1\r\nContent-Length: 3\r\n\r\nabc",
         b"POST /m%28/n HTTP/1.1\r\nUser-Agent: libprocess/x@host:1\r\nTransfer-Encoding: chunked\r\n\r\n\
           3;e=1\r\nabc\r\n2\r\nde\r\n0\r\nT: x\r\n\r\nGET / HTTP/1.1\r\n\r\n",
