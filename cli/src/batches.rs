@@ -27,7 +27,7 @@ use crate::output::hints::polish;
 use crate::output::some_of;
 use crate::scheduler::by_name::Named;
 use crate::scheduler::owners::{candidates, owner};
-use crate::scheduler::{Scheduler, id};
+use crate::scheduler::{Scheduler, Workloads as _, id};
 
 /// Maximum time to wait for the end of a cancelled driver. Its machine may be away.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);

@@ -9,5 +9,5 @@ pub(crate) mod survey;
 pub(crate) mod volumes;
 
 pub(crate) use scheduler_client::{
-    CHOICE, Scheduler, SchedulerError, Selection, id, named_address,
+    CHOICE, Scheduler, SchedulerError, Selection, Workloads, id, named_address,
 };

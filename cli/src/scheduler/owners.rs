@@ -9,7 +9,7 @@ use scheduler_core::Name;
 use scheduler_formats::Definitions;
 use scheduler_formats::status::Status;
 
-use super::{CHOICE, Scheduler, SchedulerError, Selection};
+use super::{CHOICE, Scheduler, SchedulerError, Selection, Workloads as _};
 
 /// The answers of the schedulers to a name.
 #[derive(Default)]

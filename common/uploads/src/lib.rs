@@ -1,9 +1,13 @@
-//! The messages by which agents and schedulers read uploads. They are messages between actors, and not HTTP requests,
-//! so that a machine's certificate is its permission. The store itself is in the crate `scheduler`.
+//! The clients of the store of uploads, which itself is in the crate `scheduler`.
+//!
+//! Commands and frameworks pack and send uploads with [`sending`]. Agents and schedulers read them with the messages
+//! here, and not by HTTP requests, so that a machine's certificate is its permission.
 
+mod archive;
 mod as_bytes;
 mod download;
 mod hashing;
+pub mod sending;
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use client::cluster::{Cluster, ClusterError};
 use client::login::Login;
+use client::scheduler::is_scheduler;
 use messages::v1::{FrameworkId, FrameworkInfo};
 use model::capabilities::framework_roles;
 use model::resources::Resource;
@@ -20,7 +21,6 @@ use tracing::{info, warn};
 use zookeeper::detector::Detector;
 
 use super::Options;
-use super::options::is_scheduler;
 
 /// Delay before the master is asked again.
 const RETRY_DELAY: Duration = Duration::from_millis(500);

@@ -519,12 +519,6 @@ fn own_search_path() -> Option<String> {
     Some(format!("{folder}:/usr/local/bin:/usr/bin:/bin"))
 }
 
-/// Returns whether a framework is a `mesos-scheduler`.
-pub(super) fn is_scheduler(framework: &FrameworkInfo) -> bool {
-    let mut labels = framework.labels.iter().flat_map(|it| &it.labels);
-    labels.any(|it| it.key == LABEL && it.value() == PROGRAM.name)
-}
-
 /// Returns `host:port`, with brackets around an IPv6 address.
 pub(super) fn authority(host: &str, port: impl std::fmt::Display) -> String {
     match host.contains(':') {

@@ -15,7 +15,7 @@ use messages::v1::master::{Call, call::Type};
 use model::uploads::KEEP_LABEL;
 use model::{batch, teams};
 use scheduler_client::uploads::{self, Archive, Item};
-use scheduler_client::{Scheduler, SchedulerError};
+use scheduler_client::{Scheduler, SchedulerError, Workloads as _};
 use scheduler_core::Name;
 use serde::de::IgnoredAny;
 use serde_json::{Map, json};

@@ -19,7 +19,7 @@ use crate::commands::operator::POLL_INTERVAL;
 use crate::output::hints::quote;
 use crate::output::status::{headline, overview};
 use crate::output::{print_hint, print_text};
-use crate::scheduler::{Scheduler, Selection};
+use crate::scheduler::{Scheduler, Selection, Workloads as _};
 
 #[derive(Debug, Args)]
 pub(crate) struct Scale {

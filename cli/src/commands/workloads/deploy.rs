@@ -11,7 +11,7 @@ use super::rollout::Watch;
 use super::sources::SourceArguments;
 use crate::output::status::headline;
 use crate::output::{note, print_hint, print_text};
-use crate::scheduler::{Scheduler, SchedulerError, owners};
+use crate::scheduler::{Scheduler, SchedulerError, Workloads as _, owners};
 
 #[derive(Debug, Args)]
 pub(crate) struct Deploy {

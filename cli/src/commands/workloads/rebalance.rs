@@ -12,7 +12,7 @@ use tokio::time::sleep;
 use super::subject::whole;
 use crate::commands::operator::POLL_INTERVAL;
 use crate::output::print_text;
-use crate::scheduler::Scheduler;
+use crate::scheduler::{Scheduler, Workloads as _};
 
 #[derive(Debug, Args)]
 pub(crate) struct Rebalance {

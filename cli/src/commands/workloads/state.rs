@@ -25,7 +25,7 @@ use crate::commands::backup;
 use crate::find::is_active;
 use crate::output::status::headline;
 use crate::output::{hints, note, print_hint, print_text};
-use crate::scheduler::Scheduler;
+use crate::scheduler::{Scheduler, Workloads as _};
 
 /// Maximum time for which a restore waits for the master. It also works without one.
 const MASTER_TIMEOUT: Duration = Duration::from_secs(15);

@@ -14,7 +14,7 @@ use crate::output::status::{details, row};
 use crate::output::{batch, note, print_hint, print_text};
 use crate::scheduler::owners::{candidates, workload_of};
 use crate::scheduler::volumes::resolve_folders;
-use crate::scheduler::{Scheduler, SchedulerError, Selection};
+use crate::scheduler::{Scheduler, SchedulerError, Selection, Workloads as _};
 use crate::table::table;
 
 /// Maximum time for reading the logs of all listed batches that the master has forgotten.

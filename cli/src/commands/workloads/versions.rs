@@ -11,7 +11,7 @@ use scheduler_formats::status::VersionStatus;
 use super::subject::whole;
 use crate::output::hints::polish;
 use crate::output::{note, print_text};
-use crate::scheduler::{Scheduler, Selection};
+use crate::scheduler::{Scheduler, Selection, Workloads as _};
 
 #[derive(Debug, Args)]
 pub(crate) struct Show {

@@ -14,7 +14,8 @@ use model::uploads::{
 };
 use tar::{Builder, EntryType, Header};
 use thiserror::Error;
-use uploads::Hashing;
+
+use crate::Hashing;
 
 /// A file or folder to pack.
 #[derive(Debug, Clone, PartialEq, Eq)]

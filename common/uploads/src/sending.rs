@@ -5,6 +5,7 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::time::{Duration, SystemTime};
 
 use client::cluster::ClusterError;
+use client::scheduler::{RETRY_DELAY, Scheduler, SchedulerError};
 use http::Method;
 pub use model::uploads::{ArchiveId, Upload};
 use model::uploads::{BadUpload, UploadProgress};
@@ -13,7 +14,6 @@ use tokio::time::{Instant, sleep};
 use tracing::warn;
 
 pub use crate::archive::{Archive, Item, Modes, PackError};
-use crate::{RETRY_DELAY, Scheduler, SchedulerError};
 
 /// Time without progress after which an upload fails.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
