@@ -204,7 +204,8 @@ impl Node {
         certificate: Option<&PeerCertificate>,
         message: &Incoming,
     ) -> Result<(), String> {
-        if !self.checks_senders() {
+        let is_pinned = matches!(&self.inner.network.tls, Ok(Some(tls)) if tls.is_pinned());
+        if !self.checks_senders() || is_pinned && certificate.is_some() {
             return Ok(());
         }
         let guard = self.inner.network.message_guard.get();

@@ -9,6 +9,7 @@ mod configs;
 pub(crate) mod errors;
 mod files;
 mod names;
+mod pinned;
 mod senders;
 mod setting_error;
 mod settings;
@@ -76,6 +77,8 @@ pub struct Tls {
     server_units: Option<Vec<String>>,
     /// Whether a server's certificate must be for the name or address by which it was reached.
     checks_names: bool,
+    /// Whether it was created by [`Self::pinned`].
+    is_pinned: bool,
 }
 
 /// The encryption of the process if its environment asks for none that verifies servers.
@@ -198,6 +201,7 @@ impl Tls {
             plain: AtomicU64::new(0),
             server_units: None,
             checks_names: true,
+            is_pinned: false,
         };
         tls.for_zookeeper()?;
         Ok(tls)

@@ -111,6 +111,10 @@ impl Tls {
         match *self {}
     }
 
+    pub(crate) fn is_pinned(&self) -> bool {
+        match *self {}
+    }
+
     pub(crate) fn allows_plain(&self) -> bool {
         match *self {}
     }

@@ -42,7 +42,9 @@ impl Configs {
             }
             false => None,
         };
-        let (mut own, mut expires) = (None, None);
+        let given = settings.given_identity.clone();
+        let mut own = given.map(|it| Arc::new(SingleCertAndKey::from(it)));
+        let mut expires = None;
         if let Some((certificate, key)) = &settings.identity {
             let identity = Identity::read(certificate, key, &provider)?;
             own = Some(Arc::new(SingleCertAndKey::from(identity.key)));

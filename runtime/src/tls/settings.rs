@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::CertificateDer;
+use rustls::sign::CertifiedKey;
 use rustls::{SupportedProtocolVersion, version};
 
 use super::algorithms;
@@ -65,6 +67,8 @@ pub(super) struct Settings {
     pub(super) downgrade: bool,
     /// The files with the own certificates and key.
     pub(super) identity: Option<(PathBuf, PathBuf)>,
+    /// A certificate and key that the program has given, in place of those in files.
+    pub(super) given_identity: Option<Arc<CertifiedKey>>,
     pub(super) verify_servers: bool,
     pub(super) require_clients: bool,
     /// Take messages only with a certificate for their sender's address. Other requests need none.
@@ -145,6 +149,7 @@ impl Settings {
         Ok(Some(Self {
             downgrade: given.bool("SUPPORT_DOWNGRADE")?.unwrap_or(false),
             identity,
+            given_identity: None,
             // As for Apache Mesos, who asks for certificates also verifies those of servers.
             verify_servers: require_clients
                 || require_senders
