@@ -8,9 +8,11 @@ use actors::executor_driver::{ExecutorActor, ExecutorDriver, ShutdownReason};
 use messages::v1::task_status::Reason;
 use messages::v1::{KillPolicy, TaskGroupInfo, TaskId, TaskInfo, TaskState, TaskStatus};
 use runtime::{Actor, Context, Declaration};
+use tokio::sync::oneshot;
 
 use crate::cluster::Cluster;
 use crate::journal::Journal;
+use crate::workers::{WorkerProcess, WorkerProgram, framework_of};
 
 /// The way in which a task ends, unless it is killed or a fault ends it before.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,7 +46,7 @@ pub struct TaskRun {
 
 impl Cluster {
     /// Sets the function that decides how each task ends. By default, a task finishes after a second. Tasks of
-    /// the framework's [own executors](Self::executor) are not affected.
+    /// the framework's [own executors](Self::executor) are not affected, and neither are [workers](Self::start_workers).
     pub fn commands(&mut self, decide: impl FnMut(&TaskInfo) -> Outcome + Send + 'static) {
         self.executors.commands.shared().decide = Box::new(decide);
     }
@@ -64,13 +66,21 @@ pub(crate) struct Commands {
 
 struct Shared {
     decide: Box<dyn FnMut(&TaskInfo) -> Outcome + Send>,
+    worker_program: Option<WorkerProgram>,
     runs: Vec<TaskRun>,
+}
+
+/// The work of a task.
+enum Behavior {
+    Command(Outcome),
+    Worker(WorkerProcess),
 }
 
 impl Commands {
     pub(crate) fn new(journal: Journal) -> Self {
         let shared = Shared {
             decide: Box::new(|_| Outcome::Finishes(Duration::from_secs(1))),
+            worker_program: None,
             runs: Vec::new(),
         };
         let shared = Arc::new(Mutex::new(shared));
@@ -81,10 +91,17 @@ impl Commands {
         self.shared.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Records the start of a task. Returns the index of its run, and its outcome.
-    fn begin(&self, info: TaskInfo, agent: usize) -> (usize, Outcome) {
+    pub(crate) fn set_worker_program(&self, program: WorkerProgram) {
+        self.shared().worker_program = Some(program);
+    }
+
+    /// Records the start of a task. Returns the index of its run, and what it does.
+    fn begin(&self, info: TaskInfo, agent: usize) -> (usize, Behavior) {
         let mut shared = self.shared();
-        let outcome = (shared.decide)(&info);
+        let behavior = match (&shared.worker_program, framework_of(&info)) {
+            (Some(program), Some(framework)) => Behavior::Worker(program(framework)),
+            _ => Behavior::Command((shared.decide)(&info)),
+        };
         shared.runs.push(TaskRun {
             info,
             agent,
@@ -92,7 +109,7 @@ impl Commands {
             started: self.journal.now(),
             ended: None,
         });
-        (shared.runs.len() - 1, outcome)
+        (shared.runs.len() - 1, behavior)
     }
 
     fn end(&self, index: usize, state: TaskState) {
@@ -119,6 +136,8 @@ struct RunningTask {
     id: TaskId,
     /// The number of the launch, which the tasks of a group have in common.
     launch: usize,
+    /// Kills the process of a worker when it is dropped.
+    _kill: oneshot::Sender<()>,
 }
 
 impl CommandExecutor {
@@ -142,14 +161,21 @@ impl CommandExecutor {
         self.launches += 1;
         for task in tasks {
             let (id, has_check) = (task.task_id.clone(), task.health_check.is_some());
-            let (run, outcome) = self.commands.begin(task, self.agent);
+            let (run, behavior) = self.commands.begin(task, self.agent);
             self.report(status(&id, TaskState::TaskStarting), context);
             self.report(status(&id, TaskState::TaskRunning), context);
             if has_check {
                 self.report(health(&id, true), context);
             }
-            let launch = self.launches;
-            self.running.insert(run, RunningTask { id, launch });
+            let (launch, (_kill, killed)) = (self.launches, oneshot::channel());
+            self.running.insert(run, RunningTask { id, launch, _kill });
+            let outcome = match behavior {
+                Behavior::Command(outcome) => outcome,
+                Behavior::Worker(process) => {
+                    Self::run_worker(run, process, killed, context);
+                    continue;
+                }
+            };
             let (time, state) = match outcome {
                 Outcome::Finishes(time) => (time, TaskState::TaskFinished),
                 Outcome::Fails(time) => (time, TaskState::TaskFailed),
@@ -158,9 +184,33 @@ impl CommandExecutor {
             };
             context.after(time, move |executor, context| {
                 let healthy = (state == TaskState::TaskKilled).then_some(false);
-                executor.end(run, state, healthy, context);
+                executor.end(run, state, healthy, None, context);
             });
         }
+    }
+
+    /// Runs a worker until it ends or is killed. Its error becomes the message of its last update.
+    fn run_worker(
+        run: usize,
+        process: WorkerProcess,
+        killed: oneshot::Receiver<()>,
+        context: &mut Context<'_, Self>,
+    ) {
+        let exit = async {
+            tokio::select! {
+                biased;
+                _ = killed => None,
+                result = process => result.err().map(|error| error.to_string()),
+            }
+        };
+        context.run(exit, move |executor, error, context| {
+            let state = match error {
+                Some(_) => TaskState::TaskFailed,
+                None => TaskState::TaskFinished,
+            };
+            // Does nothing if the task was killed.
+            executor.end(run, state, None, error, context);
+        });
     }
 
     /// Ends a task. Unless it has finished, the others of its group are killed.
@@ -169,6 +219,7 @@ impl CommandExecutor {
         run: usize,
         state: TaskState,
         healthy: Option<bool>,
+        message: Option<String>,
         context: &mut Context<'_, Self>,
     ) {
         let Some(task) = self.running.remove(&run) else {
@@ -179,7 +230,14 @@ impl CommandExecutor {
             self.report(health(&task.id, healthy), context);
         }
         let last = status(&task.id, state);
-        self.report(TaskStatus { healthy, ..last }, context);
+        self.report(
+            TaskStatus {
+                healthy,
+                message,
+                ..last
+            },
+            context,
+        );
         if state != TaskState::TaskFinished {
             self.kill_where(|other| other.launch == task.launch, context);
         }
@@ -192,7 +250,7 @@ impl CommandExecutor {
     ) {
         let meant = self.running.iter().filter(|(_, task)| is_meant(task));
         for run in Vec::from_iter(meant.map(|(run, _)| *run)) {
-            self.end(run, TaskState::TaskKilled, None, context);
+            self.end(run, TaskState::TaskKilled, None, None, context);
         }
     }
 

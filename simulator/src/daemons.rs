@@ -13,7 +13,7 @@ use master::registrar::MemoryLog;
 use runtime::{Limits, Node};
 use tokio::sync::{mpsc, watch};
 
-use crate::executors::Executors;
+use crate::executors::{ExecutorNodes, Executors};
 use crate::journal::Journal;
 use crate::parts::{self, Lives, load, node_config, place};
 use crate::tasks::TaskWatch;
@@ -78,13 +78,19 @@ impl AgentMachine {
         executors: Executors,
     ) -> turmoil::Result {
         let boot_id = lives.begin().to_string();
-        let node = Node::start(node_config(&self.host, lives.world())).await?;
+        let nodes = ExecutorNodes {
+            without_port: Node::offline(lives.world()),
+            with_port: Node::start(node_config(&self.host, lives.world())).await?,
+        };
         let (sender, mut launches) = mpsc::unbounded_channel();
-        self.containers
-            .replace(parts::containerizer(node.clone(), sender, |_| {}));
+        self.containers.replace(parts::containerizer(
+            nodes.without_port.clone(),
+            sender,
+            |_| {},
+        ));
         loop {
             let agent = self.run_agent(&boot_id, &lives, executors.journal.clone());
-            let start = |launch| executors.start(launch, self.number, &node);
+            let start = |launch| executors.start(launch, self.number, &nodes);
             parts::run_agent_process(agent, &mut is_running, &mut launches, start).await?;
             tokio::time::sleep(SUPERVISOR_PAUSE).await;
             let _ = is_running.wait_for(|is_running| *is_running).await;

@@ -15,8 +15,14 @@ use crate::daemons::LAUNCHER_DIR;
 use crate::journal::Journal;
 use crate::parts::Launch;
 
-/// Spawns an executor under a name.
-type Spawn = Box<dyn Fn(ExecutorDriver, &Node, &str)>;
+/// Spawns an executor under a name, and returns its node.
+type Spawn = Box<dyn Fn(ExecutorDriver, &ExecutorNodes, &str) -> Node>;
+
+/// The nodes of a machine's executors. As in production, only one that speaks libprocess has a port.
+pub(crate) struct ExecutorNodes {
+    pub(crate) without_port: Node,
+    pub(crate) with_port: Node,
+}
 
 impl Cluster {
     /// Runs the actor that `create` returns in place of each executor whose ID starts with `id`. Its container
@@ -26,7 +32,7 @@ impl Cluster {
         id: &str,
         create: impl Fn(ExecutorDriver) -> A + 'static,
     ) {
-        let spawn: Spawn = Box::new(move |driver, node, name| spawn(node, name, create(driver)));
+        let spawn: Spawn = Box::new(move |driver, nodes, name| spawn(nodes, name, create(driver)));
         self.executors
             .custom
             .borrow_mut()
@@ -53,7 +59,7 @@ impl Executors {
     }
 
     /// Starts the executor of a container, on the agent with this number.
-    pub(crate) fn start(&self, launch: Launch, agent: usize, node: &Node) {
+    pub(crate) fn start(&self, launch: Launch, agent: usize, nodes: &ExecutorNodes) {
         let Some(environment) = launch.environment() else {
             return;
         };
@@ -63,10 +69,10 @@ impl Executors {
             environment.executor_id.as_str(),
             config.container_id.to_string(),
         );
-        if config.command.value().starts_with(LAUNCHER_DIR) {
+        let node = if config.command.value().starts_with(LAUNCHER_DIR) {
             let is_shared = config.command.arguments.iter().any(|it| it == "--shared");
             let executor = CommandExecutor::new(driver, self.commands.clone(), agent, is_shared);
-            spawn(node, &name, executor);
+            spawn(nodes, &name, executor)
         } else {
             let custom = self.custom.borrow();
             // In reverse order, the longest match comes first.
@@ -75,9 +81,8 @@ impl Executors {
             };
             self.journal
                 .note(format_args!("executor {id} starts on agent {agent}"));
-            spawn(driver.delivering_last_updates(), node, &name);
-        }
-        let node = node.clone();
+            spawn(driver.delivering_last_updates(), nodes, &name)
+        };
         tokio::task::spawn_local(async move {
             let executor = node.pid(name.as_str());
             tokio::select! {
@@ -91,8 +96,14 @@ impl Executors {
     }
 }
 
-fn spawn(node: &Node, name: &str, executor: impl ExecutorActor) {
+fn spawn(nodes: &ExecutorNodes, name: &str, mut executor: impl ExecutorActor) -> Node {
+    let node = if executor.driver().needs_port() {
+        &nodes.with_port
+    } else {
+        &nodes.without_port
+    };
     if let Err(error) = node.spawn(name, executor, Placement::Here) {
         panic!("{error}");
     }
+    node.clone()
 }

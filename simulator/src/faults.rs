@@ -44,6 +44,9 @@ pub enum Fault {
     DisconnectAgent(usize),
     /// One container of the agent is killed, if it has any. This takes no time.
     KillContainer(usize),
+    /// All data between the agent's machine and the framework is held up. Chosen at random only for a framework with
+    /// workers.
+    DisconnectWorkers(usize),
 }
 
 /// The faults of a cluster.
@@ -108,6 +111,7 @@ impl Cluster {
             Fault::DisconnectFramework | Fault::DisconnectAgent(_) => {
                 self.sim.hold(MASTER_HOST, host);
             }
+            Fault::DisconnectWorkers(_) => self.sim.hold(FRAMEWORK_HOST, host),
             Fault::KillContainer(agent) => return self.kill_container(agent),
         }
         self.faults.active.insert(fault, end);
@@ -139,6 +143,7 @@ impl Cluster {
             Fault::DisconnectFramework | Fault::DisconnectAgent(_) => {
                 self.sim.release(MASTER_HOST, host);
             }
+            Fault::DisconnectWorkers(_) => self.sim.release(FRAMEWORK_HOST, host),
             Fault::KillContainer(_) => {}
         }
     }
@@ -160,6 +165,9 @@ impl Cluster {
                 Fault::DisconnectAgent(agent),
                 Fault::KillContainer(agent),
             ]);
+            if self.framework == Some(FrameworkKind::HasWorkers) {
+                possible.push(Fault::DisconnectWorkers(agent));
+            }
         }
         let time = match faults.rng.random_bool(LONG_SHARE) {
             true => faults.millis(LONG_MILLIS),
@@ -181,11 +189,17 @@ impl Cluster {
     fn host_of(&self, fault: Fault) -> String {
         match (fault, self.framework) {
             (Fault::RestartMaster, _) => MASTER_HOST.to_owned(),
-            (Fault::RestartFramework | Fault::DisconnectFramework, None) => {
+            (
+                Fault::RestartFramework | Fault::DisconnectFramework | Fault::DisconnectWorkers(_),
+                None,
+            ) => {
                 panic!("start the framework before {fault:?}")
             }
             (Fault::RestartFramework, Some(FrameworkKind::RunsOnce)) => {
                 panic!("a Scheduler can't be restarted: use Cluster::serve")
+            }
+            (Fault::RestartFramework, Some(FrameworkKind::HasWorkers)) => {
+                panic!("a framework with workers can't be restarted")
             }
             (Fault::RestartFramework | Fault::DisconnectFramework, _) => FRAMEWORK_HOST.to_owned(),
             (
@@ -193,6 +207,7 @@ impl Cluster {
                 | Fault::RebootAgent(agent)
                 | Fault::ReplaceAgent(agent)
                 | Fault::DisconnectAgent(agent)
+                | Fault::DisconnectWorkers(agent)
                 | Fault::KillContainer(agent),
                 _,
             ) => self.agent(agent).host.clone(),

@@ -21,6 +21,8 @@ pub(crate) const FRAMEWORK_HOST: &str = "framework";
 pub(crate) enum FrameworkKind {
     RunsOnce,
     Restarts,
+    /// Runs once, and its workers connect to it.
+    HasWorkers,
 }
 
 /// A running [`Scheduler`], which [`Cluster::wait`] returns when it has ended.
@@ -86,7 +88,7 @@ impl Cluster {
         started
     }
 
-    fn add_framework(
+    pub(crate) fn add_framework(
         &mut self,
         kind: FrameworkKind,
         process: impl AsyncFn(Node) -> Result<(), Box<dyn Error>> + 'static,
@@ -113,7 +115,7 @@ impl Cluster {
     }
 }
 
-fn runner(mut info: FrameworkInfo) -> Runner {
+pub(crate) fn runner(mut info: FrameworkInfo) -> Runner {
     if info.user.is_empty() {
         "simulator".clone_into(&mut info.user);
     }

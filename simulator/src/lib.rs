@@ -18,6 +18,7 @@
 //! | --- | --- |
 //! | `Runner::run`, `Runner::run_with` | [`Cluster::start`], [`Cluster::start_with`] |
 //! | `Runner::serve` | [`Cluster::serve`] |
+//! | `Runner::run_workers`, `Worker::run` | [`Cluster::start_workers`] |
 //! | `executor_driver::run` | [`Cluster::executor`] |
 //!
 //! A run repeats exactly if the framework takes time and randomness only from its driver or context, and
@@ -37,6 +38,7 @@ pub mod parts;
 mod seeds;
 mod tasks;
 mod user;
+mod workers;
 
 pub use cluster::Cluster;
 pub use commands::{Outcome, TaskRun};
@@ -45,3 +47,4 @@ pub use faults::Fault;
 pub use framework::Started;
 pub use seeds::simulate;
 pub use user::HttpError;
+pub use workers::StartedWorkers;

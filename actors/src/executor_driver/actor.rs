@@ -103,6 +103,12 @@ impl ExecutorDriver {
         }
     }
 
+    /// Returns whether the agent connects to the executor's node.
+    #[doc(hidden)]
+    pub fn needs_port(&self) -> bool {
+        self.transport == Transport::Libprocess
+    }
+
     /// Has `Context::stop` wait until the agent has acknowledged all updates or is lost: for 30 seconds at most, or for
     /// the agent's recovery timeout with checkpointing. The driver calls no method of the actor meanwhile.
     #[must_use]

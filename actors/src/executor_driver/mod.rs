@@ -15,5 +15,5 @@ mod transport;
 pub use actor::{ExecutorActor, ExecutorDriver};
 pub use core::{MAX_UPDATES, ShutdownReason, TooManyUpdates};
 pub use environment::{Checkpointing, EnvironmentError, ExecutorEnvironment};
-pub use run::run;
+pub use run::{run, run_async};
 pub use transport::Transport;

@@ -41,11 +41,14 @@
 //! | wait | [`Driver::after`] |
 //! | receive messages from other threads | [`Receive`] |
 //! | log in, or leave logging and Ctrl-C to the program | [`Runner`] |
+//! | run in async code | [`run_async`] |
+//! | run copies of the program that talk to it | the module `workers` |
 //! | serve HTTP, talk to executors, or outlive the process | a [`SchedulerActor`](crate::scheduler_driver::SchedulerActor) and [`Runner::serve`] |
 //! | test with a simulated cluster | the crate `simulator` |
 
 mod actor;
 mod check;
+mod errors;
 mod inbox;
 mod needs;
 mod runner;
@@ -56,13 +59,14 @@ mod user;
 
 pub use crate::scheduler_driver::Room;
 pub use check::Check;
+pub use errors::{RunError, ServeError, SettingsError};
 #[doc(hidden)]
 pub use inbox::Inbox;
 pub use inbox::Receive;
 #[doc(hidden)]
 pub use needs::command_task;
 pub use needs::{NEEDS_LABEL, Needs, NeedsError, needs_labels};
-pub use runner::{RunError, Runner, ServeError, Stopper, run};
+pub use runner::{Runner, Stopper, run, run_async};
 pub use scheduler::{Driver, Scheduler};
 pub use task_spec::{TaskSpec, port_of};
 pub use timers::Timer;

@@ -1,64 +1,33 @@
-//! Runs a framework on the calling thread.
+//! Runs a framework, in blocking or in async code.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use client::cluster::Cluster;
 use client::detector::detector_with_login;
 use client::http_client::ContentType;
 use client::login::Login;
-use daemon::flags::{LocatorError, MasterLocator};
+use client::settings::Settings;
+use daemon::flags::MasterLocator;
 use daemon::{interrupted, logging};
 use messages::v1::FrameworkInfo;
-use runtime::{Node, NodeConfig, NodeError, Placement, SpawnError, World};
-use thiserror::Error;
+use runtime::{Node, NodeConfig, Placement, World};
 use tokio::sync::mpsc::Receiver;
 use tokio::sync::{Notify, oneshot};
 use tracing::{Level, info};
 
 use super::actor::Framework;
+use super::errors::{RunError, ServeError, SettingsError};
 use super::inbox::{Inbox, Receive};
 use super::scheduler::Scheduler;
-use super::user::{UnknownUser, current_user};
-use crate::ending::pass_on_panic;
-use crate::scheduler_driver::{
-    Refusal, SchedulerActor, SchedulerConfig, SchedulerDriver, Transport,
-};
-
-/// The reason why a framework could not run to its end.
-#[derive(Debug, Error)]
-pub enum RunError {
-    /// The master's address is invalid.
-    #[error(transparent)]
-    Address(#[from] LocatorError),
-    /// The framework names no user, and the current one has no name.
-    #[error(transparent)]
-    User(#[from] UnknownUser),
-    /// The actor could not be started.
-    #[error(transparent)]
-    Spawn(#[from] SpawnError),
-    /// The master refused or removed the framework.
-    #[error("{0}")]
-    Refused(Refusal),
-    /// Ctrl-C was pressed, the process was terminated, or a [`Stopper`] was used. The framework and its
-    /// tasks were ended.
-    #[error("the framework was interrupted")]
-    Interrupted,
-}
-
-/// The reason why [`Runner::serve`] has failed.
-#[derive(Debug, Error)]
-#[non_exhaustive]
-pub enum ServeError {
-    /// The address can't be listened on.
-    #[error(transparent)]
-    Node(#[from] NodeError),
-    /// The framework could not start, or the master refused it.
-    #[error(transparent)]
-    Run(#[from] RunError),
-}
+use super::user::current_user;
+use crate::ending::{OwnedNode, pass_on_panic};
+use crate::scheduler_driver::{SchedulerActor, SchedulerConfig, SchedulerDriver, Transport};
 
 /// Runs a framework until it calls [`Driver::finish`](super::Driver::finish), and returns it. Logs to
 /// standard error, and ends the framework on Ctrl-C. A [`Runner`] has more options.
+///
+/// It blocks the calling thread, also inside tokio. Async code uses [`run_async`].
 ///
 /// # Errors
 ///
@@ -73,6 +42,21 @@ pub fn run<S: Scheduler>(
     scheduler: S,
 ) -> Result<S, RunError> {
     Runner::new(master, framework_info).run(scheduler)
+}
+
+/// Does the same as [`run`] in any runtime of tokio. See [`Runner::run_async`].
+///
+/// # Errors
+///
+/// The same as for [`run`].
+pub async fn run_async<S: Scheduler>(
+    master: &str,
+    framework_info: FrameworkInfo,
+    scheduler: S,
+) -> Result<S, RunError> {
+    Runner::new(master, framework_info)
+        .run_async(scheduler)
+        .await
 }
 
 /// The options with which a framework runs.
@@ -93,7 +77,7 @@ pub fn run<S: Scheduler>(
 #[must_use]
 pub struct Runner {
     master: String,
-    framework_info: FrameworkInfo,
+    pub(crate) framework_info: FrameworkInfo,
     login: Login,
     sets_up_logging: bool,
     handles_signals: bool,
@@ -124,6 +108,21 @@ impl Runner {
             handles_signals: true,
             stopper: Stopper(Arc::default()),
         }
+    }
+
+    /// Creates options with the cluster and the login that the command `mesos` would use: from `mesos login`,
+    /// `MESOS_LOGIN`, `MESOS_MASTER`, `MESOS_PRINCIPAL` and `MESOS_SECRET`. `MESOS_ROLE` is the role of a framework
+    /// that names none. Call it before the process creates a node, since it selects the process's encryption.
+    ///
+    /// # Errors
+    ///
+    /// If the user's settings or variables are invalid.
+    pub fn from_settings(mut framework_info: FrameworkInfo) -> Result<Self, SettingsError> {
+        let master = Settings::load()?.select(None)?;
+        if framework_info.role.is_none() && framework_info.roles.is_empty() {
+            framework_info.role = std::env::var("MESOS_ROLE").ok().filter(|it| !it.is_empty());
+        }
+        Ok(Self::new(&master, framework_info).login(Login::new(None, None)?))
     }
 
     /// Logs in to the master. The login's principal becomes that of a framework that names none.
@@ -159,7 +158,17 @@ impl Runner {
     /// If the master's address is invalid, the master refuses the framework or its login, or it is
     /// interrupted.
     pub fn run<S: Scheduler>(self, scheduler: S) -> Result<S, RunError> {
-        self.run_here(scheduler, None)
+        runtime::run(self.run_async(scheduler))
+    }
+
+    /// Does the same as [`run`](Self::run) in any runtime of tokio. The scheduler's methods run on a thread in the
+    /// background. Dropping the future disconnects the framework, whose tasks run on for the `failover_timeout`.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`run`](Self::run).
+    pub async fn run_async<S: Scheduler>(self, scheduler: S) -> Result<S, RunError> {
+        self.run_here(scheduler, None).await
     }
 
     /// Does the same as [`run`](Self::run), and passes the messages of a [`channel`](super::channel) to the
@@ -173,7 +182,20 @@ impl Runner {
         scheduler: S,
         inbox: Receiver<M>,
     ) -> Result<S, RunError> {
-        self.run_here(scheduler, Some(Inbox::new(inbox)))
+        runtime::run(self.run_with_async(scheduler, inbox))
+    }
+
+    /// Does the same as [`run_with`](Self::run_with) in the manner of [`run_async`](Self::run_async).
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`run`](Self::run).
+    pub async fn run_with_async<S: Receive<M>, M: Send + 'static>(
+        self,
+        scheduler: S,
+        inbox: Receiver<M>,
+    ) -> Result<S, RunError> {
+        self.run_here(scheduler, Some(Inbox::new(inbox))).await
     }
 
     /// Runs the framework actor that `create` returns, until it stops or is interrupted. The actor's messages
@@ -188,19 +210,48 @@ impl Runner {
         address: SocketAddr,
         create: impl FnOnce(SchedulerDriver) -> A,
     ) -> Result<(), ServeError> {
-        self.set_up_logging();
-        runtime::run(async {
-            let node = Node::start(NodeConfig::new(address)).await?;
-            Ok(self.serve_on(&node, create).await?)
-        })
+        self.serve_with(NodeConfig::new(address), create)
     }
 
-    fn run_here<S: Scheduler>(self, scheduler: S, inbox: Option<Inbox<S>>) -> Result<S, RunError> {
+    /// Does the same as [`serve`](Self::serve) on a node with any settings, such as its own encryption or limits.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`serve`](Self::serve).
+    pub fn serve_with<A: SchedulerActor>(
+        self,
+        config: NodeConfig,
+        create: impl FnOnce(SchedulerDriver) -> A,
+    ) -> Result<(), ServeError> {
+        runtime::run(self.serve_async(config, create))
+    }
+
+    /// Does the same as [`serve_with`](Self::serve_with) in any runtime of tokio. Dropping the future ends the actor,
+    /// and frees the port.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`serve`](Self::serve).
+    pub async fn serve_async<A: SchedulerActor>(
+        self,
+        config: NodeConfig,
+        create: impl FnOnce(SchedulerDriver) -> A,
+    ) -> Result<(), ServeError> {
         self.set_up_logging();
-        runtime::run(async {
-            let node = Node::offline(World::Real);
-            self.run_on(&node, scheduler, inbox).await
-        })
+        let node = OwnedNode::new(Node::start(config).await?);
+        let outcome = self.serve_on(&node, create).await;
+        node.shut_down().await;
+        Ok(outcome?)
+    }
+
+    async fn run_here<S: Scheduler>(
+        self,
+        scheduler: S,
+        inbox: Option<Inbox<S>>,
+    ) -> Result<S, RunError> {
+        self.set_up_logging();
+        let node = OwnedNode::new(Node::offline(World::Real));
+        self.run_on(&node, scheduler, inbox).await
     }
 
     /// Does the work of [`run`](Self::run) on a given node, for the simulator.
@@ -249,7 +300,13 @@ impl Runner {
         refusal.map_or(Ok(()), |refusal| Err(RunError::Refused(refusal)))
     }
 
-    fn set_up_logging(&self) {
+    /// Returns a client of the master's operator API, with the framework's login.
+    #[cfg_attr(not(feature = "tls"), expect(dead_code))]
+    pub(crate) fn cluster(&self, node: &Node) -> Cluster {
+        Cluster::on(node.clone(), &self.master, self.login.authorization.clone())
+    }
+
+    pub(crate) fn set_up_logging(&self) {
         if self.sets_up_logging {
             // Fails only if the caller has already set up logging.
             let _ = logging::to_stderr(Level::INFO);
@@ -257,7 +314,7 @@ impl Runner {
     }
 
     /// Waits for a signal or the [`Stopper`].
-    async fn interrupted(&self) {
+    pub(crate) async fn interrupted(&self) {
         tokio::select! {
             biased;
             () = interrupted(), if self.handles_signals => {}

@@ -8,6 +8,7 @@
 )]
 
 mod executor_wire;
+mod in_tokio;
 mod panics;
 mod scheduler_driver;
 mod silence;
