@@ -65,7 +65,7 @@ pub fn tls(authority: &str) -> Result<Tls, TlsError> {
 
 /// Returns the endpoint to which a request for `endpoint` is really sent.
 pub(crate) fn route(endpoint: &Endpoint) -> Cow<'_, Endpoint> {
-    let Some(gateway) = selected() else {
+    let Some(gateway) = selected().filter(|_| !endpoint.is_direct()) else {
         return Cow::Borrowed(endpoint);
     };
     // Every server gives the same answers on that port.

@@ -1,4 +1,4 @@
-//! `mesos actors`: the actors of a daemon, and their messages.
+//! `mesos actors`: the actors of a daemon or framework, and their messages.
 
 use std::error::Error;
 use std::fmt::Write as _;
@@ -10,7 +10,7 @@ use http::Method;
 use runtime::inspect::{ActorView, EventView, NodeView, Party, PeerView, WaitKind, WaitView};
 
 use super::node_client::NodeClient;
-use super::time;
+use super::{framework, time};
 use crate::commands::watch;
 use crate::output::{print, print_text};
 use crate::table::{Narrowing, table};
@@ -22,7 +22,7 @@ const MAX_SILENT_PEERS: usize = 5;
 /// Time between the two samples from which rates are calculated.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum number of rows in each table but that of the actors.
-const MAX_ROWS: usize = 10;
+pub(super) const MAX_ROWS: usize = 10;
 /// Keeps a row on one line of a narrow terminal, and the rates in view.
 const NARROWING: Narrowing<'static> = Narrowing {
     hide_first: &["MEAN WAIT", "SLOWEST"],
@@ -31,7 +31,7 @@ const NARROWING: Narrowing<'static> = Narrowing {
 
 #[derive(Debug, Args)]
 pub(crate) struct Actors {
-    /// The daemon, as HOST:PORT, or an agent's host name or ID. By default the leading master.
+    /// A daemon's HOST:PORT, an agent's host name or ID, or the name or ID of a framework with workers. By default the leading master.
     address: Option<String>,
     /// Show all events of this actor, and all that it waits for.
     #[arg(long, value_name = "NAME")]
@@ -46,10 +46,16 @@ pub(crate) struct Actors {
 
 impl Actors {
     pub(crate) async fn run(self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
-        let node = match &self.address {
-            None => NodeClient::leader(cluster).await?,
-            Some(address) if address.contains(':') => NodeClient::at(address, cluster),
-            Some(agent) => NodeClient::agent(agent, cluster).await?,
+        let (node, framework) = match &self.address {
+            None => (NodeClient::leader(cluster).await?, None),
+            Some(address) if address.contains(':') => (NodeClient::at(address, cluster), None),
+            Some(name) => match NodeClient::agent(name, cluster).await {
+                Ok(agent) => (agent, None),
+                Err(no_agent) => {
+                    let (node, id) = framework::find(name, cluster).await?.ok_or(no_agent)?;
+                    (node, Some(id))
+                }
+            },
         };
         if self.json {
             print(&node.request(Method::GET, "data").await?)?;
@@ -62,9 +68,10 @@ impl Actors {
                 before: &before,
                 now: &now,
             };
-            let text = match &self.actor {
-                Some(name) => samples.one_actor(name)?,
-                None => samples.overview(),
+            let text = match (&self.actor, &framework) {
+                (Some(name), _) => samples.one_actor(name)?,
+                (None, Some(id)) => samples.overview() + &framework::workers(id, cluster).await?,
+                (None, None) => samples.overview(),
             };
             before = now;
             Ok(text)
@@ -306,7 +313,7 @@ fn peer_row(peer: &PeerView) -> [String; 5] {
 }
 
 /// Formats the first `limit` of `all` rows after an empty line. Returns nothing if there are none.
-fn section<const N: usize>(
+pub(super) fn section<const N: usize>(
     titles: [&str; N],
     rows: &[[String; N]],
     limit: usize,

@@ -1,6 +1,7 @@
 //! `mesos actors` and `mesos trace`, which show the data of a daemon's page `/__actors__/`.
 
 mod actors;
+mod framework;
 mod node_client;
 mod trace;
 mod waterfall;

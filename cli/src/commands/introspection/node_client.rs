@@ -1,23 +1,31 @@
-//! A client of `/__actors__/` on one daemon. Unlike other requests, these are not for the leading master only.
+//! A client of `/__actors__/` on one daemon or framework. Unlike other requests, these are not for the leading master only.
 
 use std::error::Error;
 use std::time::Duration;
 
+use actors::workers::NodeLabel;
 use bytes::Bytes;
 use client::cluster::Cluster;
-use client::http_client::{Client, Endpoint};
+use client::http_client::{Authorization, Client, Endpoint};
 use http::{Method, StatusCode};
 use messages::v1::master::{Call, call::Type};
+use runtime::Node;
+use runtime::tls::Tls;
 use serde::de::DeserializeOwned;
 
 use crate::agent_name::find_agent;
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The advice if a framework's node can't be reached.
+const FRAMEWORK_ADVICE: &str = "No gateway leads to a framework. Run this on a machine that reaches it, such as inside its job";
+
 pub(super) struct NodeClient {
     /// The daemon's `host:port`.
     pub(super) address: String,
     client: Client,
+    /// Whether the node is a framework's, to which no gateway leads.
+    is_framework: bool,
 }
 
 impl NodeClient {
@@ -28,7 +36,19 @@ impl NodeClient {
         Self {
             address: address.to_owned(),
             client: cluster.client().with_timeout(RESPONSE_TIMEOUT),
+            is_framework: false,
         }
+    }
+
+    /// Creates a client of a framework's node. It gets the label's token, and none of the user's credentials.
+    pub(super) fn framework(label: &NodeLabel) -> Result<Self, Box<dyn Error>> {
+        let node = Node::offline_with(Tls::pinned(&label.certificate, None)?);
+        let client = Client::new(node, Some(Authorization::bearer(&label.token)?));
+        Ok(Self {
+            address: label.address.to_string(),
+            client: client.with_timeout(RESPONSE_TIMEOUT),
+            is_framework: true,
+        })
     }
 
     /// Creates a client of the leading master.
@@ -71,7 +91,13 @@ impl NodeClient {
         path: &str,
     ) -> Result<Bytes, Box<dyn Error>> {
         let endpoint = Endpoint::at(&self.address, format!("/__actors__/{path}"))?;
-        let response = self.client.request(method, &endpoint, Bytes::new()).await?;
+        let response = if self.is_framework {
+            let endpoint = endpoint.direct();
+            let response = self.client.request(method, &endpoint, Bytes::new()).await;
+            response.map_err(|error| format!("{error}\n{FRAMEWORK_ADVICE}"))?
+        } else {
+            self.client.request(method, &endpoint, Bytes::new()).await?
+        };
         let (address, status) = (&self.address, response.status());
         Err(match status {
             StatusCode::OK => return Ok(response.into_body()),

@@ -15,6 +15,8 @@ pub struct Endpoint {
     port: u16,
     path: String,
     domain_socket: Option<PathBuf>,
+    /// Whether the server is no daemon, so that no gateway leads to it.
+    is_direct: bool,
 }
 
 /// The reason why an address is invalid.
@@ -37,6 +39,7 @@ impl Endpoint {
             port,
             path: path.into(),
             domain_socket: None,
+            is_direct: false,
         }
     }
 
@@ -47,6 +50,19 @@ impl Endpoint {
             domain_socket,
             ..self
         }
+    }
+
+    /// Makes single requests go past the process's [gateway](crate::gateway), which leads only to daemons.
+    #[must_use]
+    pub fn direct(self) -> Self {
+        Self {
+            is_direct: true,
+            ..self
+        }
+    }
+
+    pub(crate) const fn is_direct(&self) -> bool {
+        self.is_direct
     }
 
     pub(super) fn domain_socket(&self) -> Option<&Path> {

@@ -178,8 +178,10 @@ pub async fn send<B>(
 where
     B: Body<Data = Bytes, Error = Infallible> + 'static,
 {
+    if !endpoint.is_direct() {
+        gateway::authorize(request.headers_mut());
+    }
     let endpoint = &*gateway::route(endpoint);
-    gateway::authorize(request.headers_mut());
     let failed = |error: String| FetchError::Failed(error);
     let host = HeaderValue::try_from(endpoint.authority());
     let host = host.map_err(|error| failed(format!("invalid host: {error}")))?;
