@@ -29,9 +29,9 @@ export HOME=$PWD/home
 # All programs are built already.
 export PROGRAMS=$PWD/target/release
 cargo() {
-  [[ $* = *example-framework* ]] || return 0
+  [[ $* =~ example-(framework|workers) ]] || return 0
   until [ "$1" = -- ]; do shift; done
-  target/release/example-framework "${@:2}"
+  "target/release/${BASH_REMATCH[0]}" "${@:2}"
 }
 "#;
 

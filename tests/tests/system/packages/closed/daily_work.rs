@@ -3,6 +3,7 @@
 mod manual;
 mod pages;
 mod rights;
+mod workers;
 
 use tests::guide::Guide;
 use tests::machines::{Machine, Machines};

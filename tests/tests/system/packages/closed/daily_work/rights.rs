@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use tests::guide::Guide;
 
+use super::workers::run_a_framework_with_workers;
 use super::{Office, deploy, deploy_site};
 use crate::packages::closed::assert_refused;
 
@@ -12,6 +13,7 @@ use crate::packages::closed::assert_refused;
 fn each_gets_what_was_granted_and_nothing_else() {
     let Some(office) = Office::open() else { return };
     ask_all_routes(&office);
+    run_a_framework_with_workers(&office);
     make_a_team_of_a_database(&office);
     follow_the_remedies(&office);
     publish_a_web_site(&office);
