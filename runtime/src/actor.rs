@@ -4,6 +4,7 @@ use std::any::Any;
 use std::collections::HashMap;
 
 use runtime_core::{LocalMessage, Message, MessageSet, MessageVisitor, Pid};
+use tracing::warn;
 
 use crate::context::Context;
 use crate::links::ExitReason;
@@ -181,7 +182,14 @@ impl<A: Actor> Declaration<A> {
         + 'static,
     ) -> &mut Self {
         let handle = Box::new(handle);
-        self.messages.insert(name, MessageEntry { help, handle });
+        let replaced = self.messages.insert(name, MessageEntry { help, handle });
+        if replaced.is_some() && name == <() as Message>::NAME {
+            let advice = "give each a type and a name with `message!`";
+            warn!(
+                kind = A::KIND,
+                "an actor takes only the last plain value that it declares: {advice}"
+            );
+        }
         self
     }
 

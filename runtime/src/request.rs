@@ -24,7 +24,7 @@ use crate::refusal::{Refusal, Refused};
 ///
 /// The receiver handles it with [`Declaration::on_request`] or [`Declaration::on_request_later`].
 pub trait Request: Message {
-    /// The message that the receiver sends back.
+    /// The message that the receiver sends back. [Plain values](crate::Serde) are messages, too.
     type Response: Message;
 }
 

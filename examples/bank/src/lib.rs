@@ -1,6 +1,6 @@
 //! A bank and its messages, for two programs of plain actors.
 
-use runtime::{Accepts, Actor, Declaration, Request};
+use runtime::{Actor, Declaration, Request};
 use serde::{Deserialize, Serialize};
 
 #[derive(Serialize, Deserialize)]
@@ -18,15 +18,16 @@ impl Request for Deposit {
 #[derive(Default)]
 pub struct Bank(u64);
 
-impl Accepts<Deposit> for Bank {}
-
 impl Actor for Bank {
     const KIND: &'static str = "bank";
 
     fn declare(declaration: &mut Declaration<Self>) {
-        declaration.on_request("Adds money.", |bank, _, Deposit(amount), _| {
-            bank.0 = bank.0.checked_add(amount).expect("the vault is full");
-            Balance(bank.0)
-        });
+        runtime::accept!(
+            Bank,
+            declaration.on_request::<Deposit>("Adds money.", |bank, _, Deposit(amount), _| {
+                bank.0 = bank.0.checked_add(amount).expect("the vault is full");
+                Balance(bank.0)
+            })
+        );
     }
 }

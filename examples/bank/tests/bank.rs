@@ -39,7 +39,5 @@ fn a_customer_hears_of_the_panic_and_the_bank_returns() {
         failure.contains("has panicked: the vault is full"),
         "{failure}"
     );
-    let mut attempts = std::iter::repeat_with(|| deposit(0));
-    let after = attempts.find(|it| !it.contains("does not exist"));
-    assert_eq!(after.unwrap(), "the balance is 0\n");
+    assert_eq!(deposit(0), "the balance is 0\n");
 }

@@ -118,7 +118,7 @@ async fn descendants_end_before_their_ancestor_starts_again() {
 #[tokio::test]
 async fn requests_wait_for_the_restart_and_those_that_were_begun_fail() {
     let (here, sender) = (node().await, mpsc::unbounded_channel().0);
-    for there in [here.clone()] {
+    for there in [here.clone(), node().await] {
         let rules = restarts(Duration::from_millis(20), 1);
         let worker = there.supervise("worker", parent(&sender, 0), Placement::OwnThread, rules);
         let pid = worker.unwrap().pid().clone();

@@ -4,8 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::time::Duration;
 
 use runtime::{
-    Actor, Address, AskError, Context, Declaration, Node, Pid, Placement, Reply, Request, Restarts,
-    World,
+    Actor, Address, AskError, Context, Declaration, Pid, Placement, Reply, Request, Restarts,
 };
 use serde::{Deserialize, Serialize};
 
@@ -14,6 +13,7 @@ use crate::ends::{TIMEOUT, http, node, panicked};
 #[derive(Serialize, Deserialize)]
 struct Add(u64);
 
+/// A serde type that is no message.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 struct Total(u64);
 
@@ -27,14 +27,14 @@ enum Fate {
     Panic,
 }
 
-runtime::message!(Add = "test.Add", Total = "test.Total", Fate = "test.Fate");
+runtime::message!(Add = "test.Add", Fate = "test.Fate");
 
 impl Request for Add {
-    type Response = Total;
+    type Response = u64;
 }
 
 impl Request for Fate {
-    type Response = Total;
+    type Response = Result<Total, String>;
 }
 
 #[derive(Default)]
@@ -60,9 +60,9 @@ impl Actor for Counter {
             match fate {
                 Fate::Dropped => {}
                 Fate::DroppedByThread => drop(std::thread::spawn(|| drop(reply))),
-                Fate::SentByThread => drop(std::thread::spawn(|| reply.send(Total(7)))),
+                Fate::SentByThread => drop(std::thread::spawn(|| reply.send(Ok(Total(7))))),
                 Fate::SentBeforeStop => {
-                    reply.send(Total(8));
+                    reply.send(Err("closed".to_owned()));
                     context.stop();
                 }
                 Fate::Panic => panic!("as ordered"),
@@ -72,11 +72,11 @@ impl Actor for Counter {
 }
 
 impl Counter {
-    fn add(&mut self, _: &Pid, add: Add, reply: Reply<Total>, context: &mut Context<'_, Self>) {
+    fn add(&mut self, _: &Pid, add: Add, reply: Reply<u64>, context: &mut Context<'_, Self>) {
         context.hold_mailbox(&reply);
         context.run(store(self.total + add.0), |counter, total, _| {
             counter.total = total;
-            reply.send(Total(total));
+            reply.send(total);
         });
     }
 }
@@ -89,7 +89,7 @@ async fn a_held_mailbox_keeps_requests_apart_and_in_order() {
         let counter = counter.unwrap().address();
         let add = |number| counter.ask_from(&here, Add(number), TIMEOUT);
         let totals = tokio::join!(biased; add(1), add(10), add(100));
-        assert_eq!(totals, (Ok(Total(1)), Ok(Total(11)), Ok(Total(111))));
+        assert_eq!(totals, (Ok(1), Ok(11), Ok(111)));
         let posted = http(node, "POST /counter/test.Add", "1000").await;
         assert_eq!(posted, (200, "1111".to_owned()));
     }
@@ -111,21 +111,24 @@ async fn each_fate_of_a_reply_reaches_the_asker() {
         }
         let (status, text) = http(node, "POST /counter/test.Fate", "\"Dropped\"").await;
         assert!(status == 503 && text.contains("dropped"), "{text}");
-        assert_eq!(ask(Fate::SentByThread).await, Ok(Total(7)));
+        assert_eq!(ask(Fate::SentByThread).await, Ok(Ok(Total(7))));
         let exited = AskError::Exited(pid.clone(), panicked());
         assert_eq!(ask(Fate::Panic).await, Err(exited));
         let posted = http(node, "POST /counter/test.Add", "1").await;
         assert_eq!(posted, (200, "1".to_owned()));
-        assert_eq!(ask(Fate::SentBeforeStop).await, Ok(Total(8)));
+        assert_eq!(
+            ask(Fate::SentBeforeStop).await,
+            Ok(Err("closed".to_owned()))
+        );
     }
 }
 
 #[test]
 fn addresses_are_compared_and_written_as_their_pids() {
-    let node = Node::offline(World::Real);
-    let addresses = ["b", "a", "b"].map(|id| Address::<Counter>::new(node.pid(id)));
+    let address = |id| Address::<Counter>::new(Pid::new(id, ([127, 0, 0, 1], 1).into()));
+    let addresses = ["b", "a", "b"].map(address);
     assert_eq!(HashSet::from(addresses.clone()).len(), 2);
     let sorted = BTreeSet::from(addresses).into_iter();
     let sorted: Vec<_> = sorted.map(|it| it.to_string()).collect();
-    assert_eq!(sorted, ["a@0.0.0.0:0", "b@0.0.0.0:0"]);
+    assert_eq!(sorted, ["a@127.0.0.1:1", "b@127.0.0.1:1"]);
 }

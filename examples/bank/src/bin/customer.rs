@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use example_bank::{Balance, Bank, Deposit};
-use runtime::{Address, Node, NodeConfig};
+use runtime::{Address, Node, World};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let [_, bank, amount] = &Vec::from_iter(std::env::args())[..] else {
         return Err("usage: customer bank@HOST:PORT AMOUNT".into());
     };
-    let node = Node::start(NodeConfig::new(([127, 0, 0, 1], 0).into())).await?;
+    let node = Node::offline(World::Real);
     let bank = Address::<Bank>::new(node.resolve(bank).await?);
     let (deposit, timeout) = (Deposit(amount.parse()?), Duration::from_secs(60));
     match bank.ask_from(&node, deposit, timeout).await {

@@ -15,11 +15,12 @@ const PAGES: [&str; 3] = [
     "docs/frameworks/claims.md",
     "docs/frameworks/actors.md",
 ];
-const QUOTED: [&str; 9] = [
+const QUOTED: [&str; 10] = [
     "tests/sim/tests/seeds/kit/manual/claimant.rs",
     "examples/bank/src/lib.rs",
     "examples/bank/src/bin/bank.rs",
     "examples/bank/src/bin/customer.rs",
+    "runtime/tests/nodes/replies.rs",
     "tests/sim/tests/seeds/kit/manual/writer.rs",
     "tests/sim/tests/seeds/kit/manual/keeper.rs",
     "tests/sim/tests/seeds/kit/manual/retry.rs",
