@@ -12,6 +12,7 @@ use runtime_core::{ActorId, Pid};
 use serde::{Deserialize, Serialize};
 
 use crate::mailbox::{Event, Mailbox};
+use crate::observe::is_request;
 
 /// Maximum length of a panic's message in an [`ExitReason`].
 const MAX_PANIC_BYTES: usize = 1000;
@@ -81,10 +82,10 @@ impl Links {
         self.linkers.insert(pair, Arc::downgrade(linker));
     }
 
-    /// Removes and returns the links of the linkers that `selects` selects.
-    pub(crate) fn split_off(&mut self, selects: impl Fn(&ActorId) -> bool) -> Self {
+    /// Removes and returns the links of pending requests, which outlast a restart.
+    pub(crate) fn take_requests(&mut self) -> Self {
         let all = std::mem::take(&mut self.linkers).into_iter();
-        let (linkers, others) = all.partition(|((linker, _), _)| selects(linker));
+        let (linkers, others) = all.partition(|((linker, _), _)| is_request(linker.as_str()));
         self.linkers = others;
         Self { linkers, ..*self }
     }

@@ -16,7 +16,7 @@ use tokio::sync::SetOnce;
 
 use crate::limits::Limits;
 use crate::links::{ExitReason, Links};
-use crate::observe::{Activity, Kind, Marker, Waiting, is_request};
+use crate::observe::{Activity, Kind, Marker, Waiting};
 use crate::peer::Origin;
 use crate::sync::lock;
 
@@ -260,10 +260,15 @@ impl Mailbox {
         next.waiting = take(&mut state.waiting);
         (next.waiting).retain(|it| matches!(it.kind, Kind::Message | Kind::Http));
         (next.bytes, next.deepest) = (take(&mut state.bytes), state.deepest);
-        next.links = state.links.split_off(|linker| is_request(linker.as_str()));
+        next.links = state.links.take_requests();
         drop(next);
         self.successor.get_or_init(|| Arc::downgrade(&successor));
         Some(successor)
+    }
+
+    /// Returns whether this mailbox has had a [successor](Self::successor), which may have ended since.
+    pub(crate) fn has_handed_over(&self) -> bool {
+        self.successor.get().is_some()
     }
 
     /// Returns the mailbox to which this one has [handed over](Self::hand_over).

@@ -159,12 +159,14 @@ fn ask<R: Request>(
             node.send(&from, to, request);
         }
     }
-    let requester = EndOnDrop(node.clone(), from);
+    let (requester, to) = (EndOnDrop(node.clone(), from), to.clone());
     async move {
         let _requester = requester;
         match tokio::time::timeout(timeout, outcome).await {
             Ok(Ok(result)) => result,
-            Ok(Err(_)) | Err(_) => Err(AskError::TimedOut(timeout)),
+            // This node has shut down.
+            Ok(Err(_)) => Err(AskError::Exited(to, ExitReason::ConnectionLost)),
+            Err(_) => Err(AskError::TimedOut(timeout)),
         }
     }
 }

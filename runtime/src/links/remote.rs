@@ -35,6 +35,9 @@ pub(crate) struct Exit {
     /// The address from the [`Link`].
     pub(crate) node: SocketAddr,
     pub(crate) reason: ExitReason,
+    /// Whether a supervisor keeps the sender's mailbox, so that requests go on waiting. Absent up to release 1.12.
+    #[serde(default)]
+    pub(crate) restarts: bool,
 }
 
 runtime_core::message!(Link = "runtime.Link", Exit = "runtime.Exit");
@@ -55,7 +58,7 @@ impl RemoteLinks {
             Link::NAME => Link::decode(codec, body).map(|it| self.add(node, peer, to, it.node)),
             Exit::NAME => Exit::decode(codec, body).map(|it| {
                 let actor = Pid::new(from.id.clone(), it.node);
-                node.peers().end_links(&actor, &it.reason);
+                (node.inner.peers).end_links(&actor, &it.reason, it.restarts);
             }),
             Refused::NAME => Refused::decode(codec, body).map(|it| node.take_refusal(from, to, it)),
             _ => Ok(()),
@@ -77,7 +80,7 @@ impl RemoteLinks {
         let Some(mailbox) = node.find(id.as_str()) else {
             // The report of an actor that has just ended is on its way, with the better reason.
             if !self.linked.contains_key(id) {
-                peers.report_exit(peer, id, ExitReason::Unknown);
+                peers.report_exit(peer, id, ExitReason::Unknown, false);
             }
             return;
         };
@@ -88,7 +91,7 @@ impl RemoteLinks {
             self.reports.spawn_local(async move {
                 let reason = mailbox.ended().await;
                 peers.drain_route(&peer).await;
-                peers.report_exit(&peer, &id, reason);
+                peers.report_exit(&peer, &id, reason, mailbox.has_handed_over());
                 (id, weak)
             });
         }

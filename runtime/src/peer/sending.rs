@@ -15,7 +15,7 @@ use super::table::Table;
 use super::{Origin, Peers, queue};
 use crate::limits::FAIR_SHARE;
 use crate::links::remote::{Exit, LINKS, Link};
-use crate::links::{ExitReason, LinkScope};
+use crate::links::{ExitReason, LinkScope, Links};
 use crate::mailbox::Mailbox;
 use crate::observe::{Mark, Place, Reason, is_request};
 use crate::refusal::Refused;
@@ -201,10 +201,19 @@ impl Peers {
         self.push_own(peer, state, &self.me, id, &Link { node });
     }
 
-    /// Ends the links of [`LinkScope::Actor`] to an actor.
-    pub(crate) fn end_links(&self, actor: &Pid, reason: &ExitReason) {
-        if let Some(route) = lock(&self.table).routes.get(&actor.address) {
-            lock(&route.state).end_links(actor, reason);
+    /// Ends the links of [`LinkScope::Actor`] to an actor. If it `restarts`, those of requests go to its next start.
+    pub(crate) fn end_links(&self, actor: &Pid, reason: &ExitReason, restarts: bool) {
+        let table = lock(&self.table);
+        let Some(route) = table.routes.get(&actor.address) else {
+            return;
+        };
+        let mut state = lock(&route.state);
+        let links = state.actor_links.get_mut(&actor.id).filter(|_| restarts);
+        let mut requests = links.map(Links::take_requests).unwrap_or_default();
+        state.end_links(actor, reason);
+        if !requests.is_empty() {
+            state.actor_links.insert(actor.id.clone(), requests);
+            self.ask_for_exit(route, &mut state, &actor.id);
         }
     }
 
@@ -220,8 +229,14 @@ impl Peers {
     }
 
     /// Reports the end of a link that a connection has brought, unless that has been done.
-    pub(crate) fn report_exit(self: &Arc<Self>, peer: &Arc<Peer>, id: &ActorId, why: ExitReason) {
-        self.report_exit_in(&mut lock(&self.table), peer, id, why);
+    pub(crate) fn report_exit(
+        self: &Arc<Self>,
+        peer: &Arc<Peer>,
+        id: &ActorId,
+        reason: ExitReason,
+        restarts: bool,
+    ) {
+        self.report_exit_in(&mut lock(&self.table), peer, id, reason, restarts);
     }
 
     fn report_exit_in(
@@ -230,6 +245,7 @@ impl Peers {
         peer: &Arc<Peer>,
         id: &ActorId,
         reason: ExitReason,
+        restarts: bool,
     ) {
         let Some(node) = lock(&peer.state).remote_links.swap_remove(id) else {
             return;
@@ -238,7 +254,15 @@ impl Peers {
             Some(_) => Arc::clone(peer),
             None => self.route(table, peer.address, Opening::OneWay),
         };
-        self.push_exit(&way_back, id, Exit { node, reason });
+        self.push_exit(
+            &way_back,
+            id,
+            Exit {
+                node,
+                reason,
+                restarts,
+            },
+        );
         peer.changed.notify_waiters();
     }
 
@@ -262,6 +286,7 @@ impl Peers {
         let exit = |node| Exit {
             node,
             reason: ExitReason::ConnectionLost,
+            restarts: false,
         };
         let is_one_way = peer.mode() == Mode::OneWay;
         let mut known_as = (!is_one_way).then_some(self.me.address);
@@ -287,7 +312,7 @@ impl Peers {
         for claim in claims {
             let linked: Vec<_> = lock(&claim.state).remote_links.keys().cloned().collect();
             for id in linked {
-                self.report_exit_in(table, &claim, &id, ExitReason::ConnectionLost);
+                self.report_exit_in(table, &claim, &id, ExitReason::ConnectionLost, false);
             }
         }
     }

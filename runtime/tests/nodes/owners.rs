@@ -227,7 +227,32 @@ async fn shutdown_frees_everything(http_threads: usize) {
     let response = here.ask(worker.pid(), Order::Count(0), TIMEOUT).await;
     assert_eq!(response, Ok(Order::Count(1)));
 
-    tokio::join!(there.shutdown(), there.shutdown());
+    // The other node hears the reason, and the node's own request doesn't wait for its timeout.
+    let deaf = here.spawn(
+        "deaf",
+        parent(&mpsc::unbounded_channel().0, 0)(),
+        Placement::Here,
+    );
+    let deaf = deaf.unwrap();
+    let shutdown = async {
+        assert!(
+            here.ask(worker.pid(), Order::Count(0), TIMEOUT)
+                .await
+                .is_ok()
+        );
+        tokio::join!(there.shutdown(), there.shutdown());
+    };
+    let (theirs, own, ()) = tokio::join!(
+        biased;
+        here.ask(worker.pid(), Order::Ignore, TIMEOUT),
+        there.ask(deaf.pid(), Order::Ignore, TIMEOUT),
+        shutdown,
+    );
+    let exited = |pid: &Pid, reason| Err(AskError::Exited(pid.clone(), reason));
+    assert_eq!(theirs, exited(worker.pid(), ExitReason::Stopped));
+    assert_eq!(own, exited(deaf.pid(), ExitReason::ConnectionLost));
+    let late = there.ask(deaf.pid(), Order::Count(0), TIMEOUT).await;
+    assert_eq!(late, exited(deaf.pid(), ExitReason::ConnectionLost));
     assert!(threads.is_closed());
     assert_eq!(log.len(), 2);
     assert_eq!(next(&mut log, 2).await, ["end worker", "start worker"]);
