@@ -60,6 +60,19 @@
 //! | `tls`, by default | encrypted connections. Needs a C compiler |
 //! | `simulator` | a [`World`] with simulated sockets and time |
 //!
+//! # Layers
+//!
+//! | layer | modules |
+//! | --- | --- |
+//! | extensions, which add methods to the types below | `reply`, `supervisor`, `wait`, `http` |
+//! | actors | `actor`, `context`, `handle`, `address`, `host`, `family`, `request` |
+//! | nodes | `node`, `mailbox`, `links`, `peer`, `server`, `refusal`, `network`, `filter` |
+//! | the machine, or its simulation | `world`, `platform`, `tls`, `system`, `metrics`, `limits`, `open_files`, `sync` |
+//!
+//! A module imports from its own layer and those below, with few exceptions: nodes and declarations hold the state of
+//! `http`, nodes fail requests, and `world` and `system` name a filter and a node in their signatures. `observe` stands
+//! beside the layers. They write to the few records that `observe.rs` exports, and its endpoints read them all.
+//!
 //! # The way of a message
 //!
 //! `server.rs` accepts a connection. `server/connection.rs` reads messages from it, with the wire's
@@ -112,12 +125,9 @@ pub use limits::Limits;
 pub use links::ExitReason;
 pub use mailbox::Queued;
 pub use node::{Node, NodeConfig, NodeError, Placement, SpawnError, run};
-pub use observe::{inspect, mark::Causes};
 #[cfg(feature = "http")]
-pub use observe::{
-    introspection::publish_version,
-    trace::{TRACE_REPORT, Trace},
-};
+pub use observe::{TRACE_REPORT, Trace, publish_version};
+pub use observe::{inspect, mark::Causes};
 pub use refusal::{Refusal, Refused};
 pub use reply::Reply;
 pub use request::{AskError, Request};

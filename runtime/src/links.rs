@@ -1,7 +1,5 @@
 //! Links, which tell an actor when another actor, or the connection to its node, ends.
 
-pub(crate) mod remote;
-
 use std::any::Any;
 use std::fmt;
 use std::net::SocketAddr;

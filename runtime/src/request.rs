@@ -12,11 +12,10 @@ use thiserror::Error;
 use tokio::sync::oneshot;
 use uuid::Uuid;
 
-use crate::Placement;
 use crate::actor::{Actor, Declaration};
 use crate::context::Context;
 use crate::links::{ExitReason, LinkScope};
-use crate::node::Node;
+use crate::node::{Node, Placement};
 use crate::observe::is_request;
 use crate::refusal::{Refusal, Refused};
 

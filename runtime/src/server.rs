@@ -22,8 +22,8 @@ use self::connection::Connection;
 use self::places::{Place, Use};
 #[cfg(feature = "http")]
 use crate::http::App;
-use crate::links::remote::LINKS;
 use crate::node::{Node, NodeConfig, NodeError};
+use crate::peer::links::LINKS;
 use crate::platform::Transport;
 use crate::tls::PeerCertificate;
 use crate::world::{Listener, Socket};
@@ -108,10 +108,7 @@ async fn start(config: NodeConfig) -> Result<Node, NodeError> {
         tls.check_server()?;
     }
     #[cfg(feature = "http")]
-    {
-        crate::observe::introspection::install(&node);
-        crate::observe::page::install(&node);
-    }
+    crate::observe::install(&node);
     serve(&node, listener, threads, Scope::All).map_err(listen_error)?;
     Ok(node)
 }

@@ -6,20 +6,21 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use crate::limits::Limits;
 use crate::metrics::registry::{Registry, Unpublished};
-use crate::node::Ports;
-use crate::observe::recorder::Recorder;
+use crate::node::{Node, Ports};
+use crate::observe::Recorder;
 use crate::platform::{Machine, Platform};
-use crate::server::Scope;
+use crate::server::{Scope, Start};
 use crate::world::Listener;
-use crate::{Limits, Node, Start};
 
 pub mod inspect {
     pub use crate::mailbox::{Declared, Mailbox, Queued};
-    pub use crate::observe::inspect::activity::{Activity, Handled, Pending, Slowest};
-    pub use crate::observe::inspect::drops::{Dropped, Drops, Reason};
-    pub use crate::observe::inspect::flows::{Flow, Flows, Place};
-    pub use crate::observe::inspect::waiting::{Kind, Waiting, name_of};
+    pub use crate::observe::inspect::Dropped;
+    pub use crate::observe::{
+        Activity, Drops, Flow, Flows, Handled, Kind, Pending, Place, Reason, Slowest, Waiting,
+        name_of,
+    };
     pub use crate::peer::{PeerView, Peers};
 }
 
@@ -49,7 +50,7 @@ pub mod sync {
 }
 
 pub mod trace {
-    pub use crate::observe::recorder::{Handling, Notes, Recorder};
+    pub use crate::observe::{Handling, Notes, Recorder};
 }
 
 /// The configuration of a node that takes nothing but plain messages.
@@ -99,10 +100,10 @@ impl Node {
             recorder,
             connections_setting: config.connections_setting,
         };
-        let settings = crate::NodeConfig {
+        let settings = crate::node::NodeConfig {
             require_peer_address_match: config.require_peer_address_match,
             limits: config.limits,
-            ..crate::NodeConfig::new(config.address)
+            ..crate::node::NodeConfig::new(config.address)
         };
         Self::create(settings, config.address, Some(ports))
     }

@@ -2,10 +2,13 @@
 
 use std::time::Duration;
 
+use runtime_core::Pid;
 use runtime_core::units::DurationText;
 use thiserror::Error;
 
-use crate::{Actor, AskError, Context, Pid, Request};
+use crate::actor::Actor;
+use crate::context::Context;
+use crate::request::{AskError, Request};
 
 /// The error of [`Context::request`]. See [`AskError`].
 #[derive(Debug, Clone, PartialEq, Eq, Error)]

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::observe::mark::{self, Mark};
+use crate::observe::{Mark, mark};
 use crate::server::Scope;
 use crate::server::connection::{self, BAD_SENDER, LINGER_TIME};
 use crate::sync::read;

@@ -12,7 +12,7 @@ use super::stream::Streams;
 use super::{Access, Published, Request, Response, Settings};
 use crate::metrics::Metrics;
 use crate::node::{Node, NodeConfig};
-use crate::observe::trace::tracer::Tracer;
+use crate::observe::Tracer;
 use crate::sync::write;
 
 pub(crate) struct HttpState {

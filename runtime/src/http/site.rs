@@ -4,8 +4,8 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, RwLock};
 
-use crate::Node;
 use crate::mailbox::Mailbox;
+use crate::node::Node;
 use crate::sync::{read, write};
 use futures_core::future::BoxFuture;
 use runtime_core::ActorId;

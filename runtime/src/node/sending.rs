@@ -10,8 +10,7 @@ use tracing::warn;
 use super::Node;
 use crate::filter::Mail;
 use crate::mailbox::{Body, Event, Mailbox};
-use crate::observe::inspect::drops::Reason;
-use crate::observe::inspect::waiting::{Kind, Waiting};
+use crate::observe::{Kind, Reason, Waiting};
 use crate::peer::Origin;
 
 /// Polling interval while a mailbox is full.

@@ -2,10 +2,10 @@
 //!
 //! Counts and times are totals since an actor began. The difference of two [`NodeView`]s gives rates.
 
-pub(crate) mod activity;
-pub(crate) mod drops;
-pub(crate) mod flows;
-pub(crate) mod waiting;
+pub(super) mod activity;
+pub(super) mod drops;
+pub(super) mod flows;
+pub(super) mod waiting;
 
 use std::net::SocketAddr;
 

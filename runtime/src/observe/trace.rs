@@ -18,7 +18,7 @@ pub(crate) mod waterfall;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::Node;
+use crate::node::Node;
 use crate::observe::inspect::drops::Reason;
 use crate::observe::inspect::waiting::Kind;
 use crate::observe::mark::Mark;

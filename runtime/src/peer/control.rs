@@ -3,7 +3,7 @@
 use runtime_core::Message as _;
 use serde::{Deserialize, Serialize};
 
-use crate::links::remote::{Exit, Link};
+use super::links::{Exit, Link};
 use crate::refusal::Refused;
 
 /// A message about the two-way connection that carries it.

@@ -16,9 +16,9 @@ use tracing::warn;
 
 use super::connection::KEPT_BUFFER_BYTES;
 use super::control::{Signal, is_control_message};
+use super::links::RemoteLinks;
 use super::state::{End, Peer};
 use super::{Origin, Peers};
-use crate::links::remote::RemoteLinks;
 use crate::node::Node;
 use crate::observe::{Reason, is_request};
 use crate::server::connection::{BAD_SENDER, READ_BYTES, deliver_from, sender, wait_for_room};

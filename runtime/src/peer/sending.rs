@@ -10,11 +10,11 @@ use tracing::{info, warn};
 
 use super::control::is_control_message;
 use super::dial::Opening;
+use super::links::{Exit, LINKS, Link};
 use super::state::{End, Mode, Peer, State};
 use super::table::Table;
 use super::{Origin, Peers, queue};
 use crate::limits::FAIR_SHARE;
-use crate::links::remote::{Exit, LINKS, Link};
 use crate::links::{ExitReason, LinkScope, Links};
 use crate::mailbox::Mailbox;
 use crate::observe::{Mark, Place, Reason, is_request};

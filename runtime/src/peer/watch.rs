@@ -15,8 +15,8 @@ use tokio::time::{Instant, sleep_until};
 use super::Peers;
 use super::control::Signal;
 use super::dial::Opening;
+use super::links::LINKS;
 use super::state::{End, Mode, Peer, State};
-use crate::links::remote::LINKS;
 use crate::sync::lock;
 
 /// Number of heartbeats in [`Limits::peer_silence`](crate::Limits::peer_silence).

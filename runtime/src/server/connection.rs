@@ -16,12 +16,11 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{Instant, timeout, timeout_at};
 use tracing::debug;
 
-use crate::links::remote::RemoteLinks;
 use crate::mailbox::{Body, Mailbox};
 use crate::node::Node;
-use crate::observe::Reason;
-use crate::observe::mark::{self, Mark};
+use crate::observe::{Mark, Reason, mark};
 use crate::peer::control::{CONFIRM, is_control_message};
+use crate::peer::links::RemoteLinks;
 use crate::peer::{Accepted, Origin, Reader};
 use crate::platform::Transport;
 use crate::server::places::{Place, Use};

@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
+use crate::actor::{Actor, Declaration};
+use crate::context::Context;
+use crate::node::{Node, Placement};
 use crate::observe::inspect::waiting::Kind;
 use crate::observe::mark::{self, Mark};
-use crate::{Actor, Context, Declaration, Node, Placement};
 use runtime_core::Pid;
 use serde::{Deserialize, Serialize};
 

@@ -3,10 +3,12 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use crate::actor::Actor;
+use crate::context::Context;
+use crate::node::Node;
 use crate::observe::inspect::waiting::Kind;
 use crate::observe::mark::{self, Causes, Mark};
 use crate::observe::recorder::Notes;
-use crate::{Actor, Context, Node};
 use runtime_core::Pid;
 
 use super::collector;

@@ -12,11 +12,11 @@ use runtime_core::{ActorId, Message, Pid};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
-use super::ExitReason;
+use super::Peer;
+use crate::links::ExitReason;
 use crate::mailbox::Mailbox;
 use crate::node::Node;
 use crate::observe::Reason;
-use crate::peer::Peer;
 use crate::refusal::Refused;
 
 /// The actor ID that a node uses as the sender and receiver of its own messages.
