@@ -125,7 +125,7 @@ pub(crate) fn reachable(bound: SocketAddr) -> SocketAddr {
             Ipv6Addr::LOCALHOST.into(),
         ),
     };
-    if let Some(ip) = IP_VARIABLES.into_iter().find_map(ip_variable) {
+    if let Some(ip) = named_ip(|name| std::env::var(name).ok()) {
         return SocketAddr::new(ip, bound.port());
     }
     // Connecting a UDP socket sends nothing.
@@ -138,12 +138,14 @@ pub(crate) fn reachable(bound: SocketAddr) -> SocketAddr {
     SocketAddr::new(ip, bound.port())
 }
 
-/// Returns the address in an environment variable, unless it stands for all addresses.
-fn ip_variable(name: &str) -> Option<IpAddr> {
-    let text = std::env::var(name).ok().filter(|it| !it.is_empty())?;
-    let invalid = |_: &_| warn!("ignoring {name}, since '{text}' is no IP address");
-    let ip = text.parse::<IpAddr>().inspect_err(invalid).ok()?;
-    (!ip.is_unspecified()).then_some(ip)
+/// Returns the first address in the [`IP_VARIABLES`] that doesn't stand for all addresses.
+fn named_ip(variable: impl Fn(&str) -> Option<String>) -> Option<IpAddr> {
+    IP_VARIABLES.into_iter().find_map(|name| {
+        let text = variable(name).filter(|it| !it.is_empty())?;
+        let invalid = |_: &_| warn!("ignoring {name}, since '{text}' is no IP address");
+        let ip = text.parse::<IpAddr>().inspect_err(invalid).ok()?;
+        (!ip.is_unspecified()).then_some(ip)
+    })
 }
 
 /// Serves a node's port. Each thread accepts connections and serves them. Without threads, as in a simulation, the
@@ -360,4 +362,24 @@ async fn refuse(mut socket: impl Transport, setting: &str) {
     write_response(503, &text, true, &mut response);
     // The buffer of a new socket has room, and it is closed in any case.
     let _ = socket.write_all(&response).await;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_variable_with_a_real_address_names_the_node() {
+        for (advertised, own, expected) in [
+            ("10.0.0.1", "10.0.0.2", Some("10.0.0.1")),
+            ("", "10.0.0.2", Some("10.0.0.2")),
+            ("here", "0.0.0.0", None),
+        ] {
+            let variable = |name: &str| match name {
+                "LIBPROCESS_IP" => Some(own.to_owned()),
+                _ => Some(advertised.to_owned()),
+            };
+            assert_eq!(named_ip(variable), expected.map(|it| it.parse().unwrap()));
+        }
+    }
 }

@@ -144,7 +144,8 @@ impl Accepted {
     ) {
         let (peers, peer) = (&self.peers, &self.peer);
         if let Some(end) = lock(&peer.state).aborted {
-            return self.end = Ok(end);
+            self.end = Ok(end);
+            return;
         }
         let (input, mut output) = tokio::io::split(socket);
         // A new socket has room. If the peer has gone, its messages may still be unread.

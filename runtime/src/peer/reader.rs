@@ -155,6 +155,12 @@ impl<'a> Reader<'a> {
     /// Checks a message, and handles it or puts it into its receiver's mailbox. Returns whether the connection ends.
     async fn take(&mut self, node: &Node, mut message: Incoming) -> io::Result<bool> {
         let (peers, peer, ip) = (self.peers, self.peer, self.remote.ip());
+        // A signal concerns only its connection, so its sender doesn't matter.
+        if message.name == Signal::NAME {
+            // A later release may have further signals.
+            let signal = Signal::decode(message.codec, &message.body);
+            return Ok(signal.is_ok_and(|it| peers.handle_signal(peer, it)));
+        }
         let lacks_port = peer.address.port() == 0;
         if lacks_port {
             Self::locate_sender(&mut message, ip.to_canonical());
@@ -172,11 +178,6 @@ impl<'a> Reader<'a> {
             node.dropped(to, &message.name, &from, Reason::BadSender);
             return Err(denied(BAD_SENDER));
         };
-        if message.name == Signal::NAME {
-            // A later release may have further signals.
-            let signal = Signal::decode(message.codec, &message.body);
-            return Ok(signal.is_ok_and(|it| peers.handle_signal(peer, it)));
-        }
         if is_control_message(&message.name) {
             self.links.handle(node, peer, &from, &message);
             return Ok(false);

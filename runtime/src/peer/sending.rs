@@ -125,11 +125,7 @@ impl Peers {
         to: &ActorId,
         message: &impl Message,
     ) {
-        let limit = match self.totals.waiting.load(Ordering::Relaxed) {
-            all if all > self.limits.peers.saturating_add(FAIR_SHARE) => FAIR_SHARE,
-            _ => self.limits.peer,
-        };
-        if state.queue.limited_bytes() > limit.saturating_add(FAIR_SHARE) {
+        if self.is_beyond_limit(state, FAIR_SHARE) {
             state.aborted.get_or_insert(End::Overflowed);
             return peer.interrupt.notify_one();
         }
@@ -138,6 +134,15 @@ impl Peers {
         let added = state.queue.push(false, write);
         self.totals.waiting.fetch_add(added, Ordering::Relaxed);
         peer.wake_writer.notify_one();
+    }
+
+    /// Returns whether a queue exceeds its limit by more than `margin`.
+    fn is_beyond_limit(&self, state: &State, margin: usize) -> bool {
+        let limit = match self.totals.waiting.load(Ordering::Relaxed) {
+            all if all > self.limits.peers.saturating_add(FAIR_SHARE) => FAIR_SHARE,
+            _ => self.limits.peer,
+        };
+        state.queue.limited_bytes() > limit.saturating_add(margin)
     }
 
     /// Tells a sender of a refusal, if its message came on a connection that serves both ways and has room.
@@ -198,6 +203,10 @@ impl Peers {
     /// Asks a node to report the end of an actor.
     pub(super) fn ask_for_exit(&self, peer: &Peer, state: &mut State, id: &ActorId) {
         let node = peer.address;
+        // Requests that keep failing for a full queue must not cost the connection.
+        if self.is_beyond_limit(state, FAIR_SHARE / 2) {
+            return state.end_links(&Pid::new(id.clone(), node), &ExitReason::ConnectionLost);
+        }
         self.push_own(peer, state, &self.me, id, &Link { node });
     }
 
@@ -278,7 +287,9 @@ impl Peers {
         let is_news = {
             let mut state = lock(&peer.state);
             state.end_links(to, &ExitReason::ConnectionLost);
-            state.gaps.insert(from.id.clone()) || is_request(to.id.as_str())
+            // Nobody links to the actor of a request.
+            !is_request(from.id.as_str())
+                && (state.gaps.insert(from.id.clone()) || is_request(to.id.as_str()))
         };
         if !is_news {
             return;
