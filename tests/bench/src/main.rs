@@ -17,7 +17,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use cases::{CASES, Case, messages};
+use cases::{CASES, Case};
 use master::{Scale, Side};
 use report::Report;
 
@@ -123,9 +123,6 @@ fn run(options: &Options) -> Result<()> {
 }
 
 fn obey(arguments: &[String]) -> Result<()> {
-    if arguments == [messages::ECHO_ARGUMENT] {
-        return messages::serve();
-    }
     if let Some(options) = options(arguments.iter().cloned())? {
         return run(&options);
     }

@@ -11,7 +11,7 @@ mod failover_mttr;
 mod heal;
 mod image_start;
 mod mem_master;
-pub mod messages;
+mod messages;
 mod proxy_forward;
 mod run_batch;
 mod scheduler_deploy;
