@@ -1,0 +1,97 @@
+//! The rules about requests and refusals.
+
+use runtime::{AskError, ExitReason, Refusal};
+
+use super::{Facts, Rule, Verdict};
+use crate::history::{Incident, SentRequest};
+use crate::plan::{Kind, Question};
+
+pub(super) fn judge(facts: Facts<'_>, verdict: &mut Verdict) {
+    for (number, request) in facts.history.requests.iter().enumerate() {
+        if request.question != Question::UnknownMessage {
+            judge_end(facts, number, request, verdict);
+        }
+        judge_outcome(facts, number, request, verdict);
+    }
+}
+
+fn judge_end(facts: Facts<'_>, number: usize, request: &SentRequest, verdict: &mut Verdict) {
+    let is_one_way = (facts.plan).is_one_way(facts.machine(request.asker), request.target);
+    let has_ended = match &request.outcome {
+        None if !request.is_awaited(facts.history) => {
+            return verdict.excuse(Rule::RequestEnds, "the asker has ended first");
+        }
+        Some((_, Err(AskError::TimedOut(_)))) if is_one_way => {
+            return verdict.excuse(
+                Rule::RequestEnds,
+                "a response on a one-way connection is lost",
+            );
+        }
+        None | Some((_, Err(AskError::TimedOut(_)))) => false,
+        Some((_, Ok(response))) => *response == number,
+        Some((_, Err(_))) => true,
+    };
+    let holds = has_ended && request.handled <= 1;
+    verdict.judge(Rule::RequestEnds, "requests", holds, || {
+        format!("request {number}: {request:?}")
+    });
+}
+
+fn judge_outcome(facts: Facts<'_>, number: usize, request: &SentRequest, verdict: &mut Verdict) {
+    let (me, target) = (facts.machine(request.asker), request.target);
+    let (rule, is_one_way) = (Rule::RequestSucceeds, facts.plan.is_one_way(me, target));
+    let (end, outcome) = request.outcome.as_ref().map(|(a, b)| (a.time, b)).unzip();
+    if end.is_none() && facts.history.lives[request.asker].end.is_some() {
+        return verdict.excuse(rule, "the asker has ended first");
+    }
+    let span = request.sent.time..end.unwrap_or(facts.history.end);
+    let has_rebooted = facts.has_rebooted(me, &span);
+    if facts.is_disturbed(me, target, &span) || (is_one_way && has_rebooted) {
+        return verdict.excuse(rule, "messages may have been lost");
+    }
+    if facts.has(Incident::Stop(target), &span) {
+        return verdict.excuse(rule, "the server has stopped");
+    }
+    let kind = facts.plan.machines[me];
+    let has_panicked = facts.has(Incident::Panic(target), &span);
+    let holds = outcome.is_some_and(|outcome| match (request.question, outcome) {
+        (_, outcome) if kind == Kind::NoPort && is_one_way => *outcome == Err(AskError::NoPort),
+        (_, Err(AskError::Exited(_, ExitReason::Panicked(_)))) if is_one_way => has_panicked,
+        // A restart fails only the requests that the server has begun.
+        (Question::Later | Question::Hold, Err(AskError::Exited(_, ExitReason::Panicked(_)))) => {
+            has_panicked && request.handled == 1
+        }
+        (question, outcome) => is_deserved(question, outcome),
+    });
+    let case = match (request.question, kind) {
+        (Question::Large, _) => "large responses",
+        (Question::Panic, _) => "panics",
+        (question, _) if !is_deserved(question, &Ok(number)) => "refusals",
+        _ if is_one_way => "one-way connections",
+        _ if has_rebooted => "askers that have rebooted",
+        _ if has_panicked => "servers that restart",
+        (_, Kind::NoPort) => "askers without a port",
+        (_, Kind::Loopback | Kind::Impostor) => "askers with a misleading address",
+        (_, Kind::Open | Kind::OneWay) => "other requests",
+    };
+    verdict.judge(rule, case, holds, || {
+        format!("request {number}: {request:?}")
+    });
+}
+
+/// Returns whether this is the outcome of a question while nothing is wrong.
+fn is_deserved(question: Question, outcome: &Result<usize, AskError>) -> bool {
+    use AskError::{Exited, Refused, UnreadableResponse};
+    match question {
+        Question::Plain | Question::Large | Question::Later | Question::Hold | Question::Stop => {
+            outcome.is_ok()
+        }
+        Question::Panic => matches!(outcome, Err(Exited(_, ExitReason::Panicked(_)))),
+        Question::NoActor => matches!(outcome, Err(Exited(_, ExitReason::Unknown))),
+        Question::Unknown | Question::UnknownMessage => {
+            matches!(outcome, Err(Refused(_, Refusal::UnknownMessage)))
+        }
+        Question::Unreadable => matches!(outcome, Err(Refused(_, Refusal::Unreadable(_)))),
+        Question::UnreadableResponse => matches!(outcome, Err(UnreadableResponse(..))),
+    }
+}
