@@ -78,6 +78,13 @@ impl Host {
         self.drop_packets("cut", others);
     }
 
+    /// Drops all attempts to connect to this host, like a firewall that lets only responses in.
+    pub fn ignore_new_connections(&self) {
+        self.nft(
+            "table ip firewall {\n chain input {\n type filter hook input priority 0\n tcp flags & (syn | ack) == syn drop\n }\n}\n",
+        );
+    }
+
     fn drop_packets(&self, table: &str, from: &[&Self]) {
         let from: Vec<_> = from.iter().map(|host| host.ip.to_string()).collect();
         // Before the routing, so that packets for containers are dropped, too.

@@ -60,7 +60,12 @@ fn compile(source: &Path, crates: &[&str], flags: &[&str]) -> Output {
     compile_into(source, source.parent().unwrap(), crates, flags)
 }
 
-fn compile_into(source: &Path, folder: &Path, crates: &[&str], flags: &[&str]) -> Output {
+pub(super) fn compile_into(
+    source: &Path,
+    folder: &Path,
+    crates: &[&str],
+    flags: &[&str],
+) -> Output {
     let test = std::env::current_exe().unwrap();
     let dependencies = test.parent().unwrap();
     let library = |name: &&str| {

@@ -1,5 +1,6 @@
 //! Tests that users of a release can upgrade: its data opens, and its interfaces are still there.
 
+mod actors;
 mod data;
 mod interfaces;
 mod libraries;
