@@ -1,10 +1,13 @@
 //! Refusals, which tell a sender that its message was not taken.
 
 use std::fmt;
+use std::sync::Arc;
 
+use runtime_core::libprocess::Incoming;
 use runtime_core::{ActorId, Message as _, Pid};
 use serde::{Deserialize, Serialize};
 
+use crate::mailbox::Mailbox;
 use crate::node::Node;
 use crate::observe::{Reason, clip, is_request};
 use crate::peer::Origin;
@@ -123,11 +126,16 @@ impl Node {
         self.tell(receiver, sender, refused);
     }
 
-    /// Gives a refusal to an actor of this node that declares it, unless its mailbox is full.
+    /// Returns the mailbox that a message may have filled, if it is a refusal. Its connection must wait for room there.
+    pub(crate) fn mailbox_of_refusal(&self, message: &Incoming) -> Option<Arc<Mailbox>> {
+        let is_refusal = message.name == Refused::NAME;
+        self.find(message.to.as_str()).filter(|_| is_refusal)
+    }
+
+    /// Gives a refusal to an actor of this node that declares it.
     fn tell(&self, receiver: &Pid, sender: &ActorId, refused: Refused) {
         if let Some(mailbox) = self.find(sender.as_str())
             && (mailbox.declared.messages.iter()).any(|(name, _)| *name == Refused::NAME)
-            && !mailbox.is_full(self.limits())
         {
             self.send_unfiltered(receiver, &mailbox.pid, refused);
         }

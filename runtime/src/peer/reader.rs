@@ -178,19 +178,18 @@ impl<'a> Reader<'a> {
             node.dropped(to, &message.name, &from, Reason::BadSender);
             return Err(denied(BAD_SENDER));
         };
-        if is_control_message(&message.name) {
+        let mailbox = if is_control_message(&message.name) {
             self.links.handle(node, peer, &from, &message);
-            return Ok(false);
-        }
-        if is_request(from.id.as_str()) {
-            lock(&peers.table).add_request(&from, peer);
-        }
-        self.has_delivered = true;
-        let origin = Origin {
-            ip,
-            peer: Arc::downgrade(peer),
+            node.mailbox_of_refusal(&message)
+        } else {
+            if is_request(from.id.as_str()) {
+                lock(&peers.table).add_request(&from, peer);
+            }
+            self.has_delivered = true;
+            let peer = Arc::downgrade(peer);
+            deliver_from(node, from, message, Origin { ip, peer })
         };
-        if let Some(mailbox) = deliver_from(node, from, message, origin)
+        if let Some(mailbox) = mailbox
             && mailbox.is_full(node.limits())
         {
             peer.hold_back(wait_for_room(node, &mailbox)).await;

@@ -283,6 +283,9 @@ impl<'n, S: Transport> Connection<'n, S> {
             let (links, accepted) = &mut **self.links.get_or_insert_with(add);
             links.handle(self.node, &accepted.peer, &from, &message);
             self.responses.extend_from_slice(ACCEPTED);
+            if let Some(mailbox) = self.node.mailbox_of_refusal(&message) {
+                self.hold_back(&mailbox).await?;
+            }
             return Ok(());
         }
         match deliver(self.node, from, message, peer.ip()) {
