@@ -25,7 +25,10 @@ use crate::ending::{OwnedNode, pass_on_panic};
 pub fn run<A: ExecutorActor>(
     create: impl FnOnce(ExecutorDriver) -> A,
 ) -> Result<(), EnvironmentError> {
-    runtime::run(run_async(create))
+    // Outside of the event loop, since `create` may block on a runtime of its own.
+    let executor = create(new_driver()?);
+    runtime::run(run_executor(executor));
+    Ok(())
 }
 
 /// Does the same as [`run()`] in any runtime of tokio. Dropping the future ends the executor.
@@ -36,17 +39,26 @@ pub fn run<A: ExecutorActor>(
 pub async fn run_async<A: ExecutorActor>(
     create: impl FnOnce(ExecutorDriver) -> A,
 ) -> Result<(), EnvironmentError> {
+    let executor = create(new_driver()?);
+    run_executor(executor).await;
+    Ok(())
+}
+
+/// Sets up logging, and creates the driver that the agent's environment describes.
+fn new_driver() -> Result<ExecutorDriver, EnvironmentError> {
     let _ = logging::to_stderr(Level::INFO);
     let environment = ExecutorEnvironment::read(|name| std::env::var(name).ok())?;
-    let mut executor =
-        create(ExecutorDriver::new(&environment, ContentType::Protobuf).delivering_last_updates());
+    Ok(ExecutorDriver::new(&environment, ContentType::Protobuf).delivering_last_updates())
+}
+
+/// Runs an executor on a node of its own, until it stops.
+async fn run_executor<A: ExecutorActor>(mut executor: A) {
     let node = OwnedNode::new(start_node(executor.driver().needs_port()).await);
     // A new node has no actor with this name.
     if let Ok(executor) = node.spawn("executor", executor, Placement::Here) {
         pass_on_panic(executor.ended().await);
     }
     node.shut_down().await;
-    Ok(())
 }
 
 /// Starts an executor's node. A driver that needs a port and gets none shuts its executor down.
