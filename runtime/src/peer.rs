@@ -2,7 +2,8 @@
 //!
 //! Each address has at most one *route*: the connection on which its messages leave. Two of our nodes agree in the first
 //! message that a connection serves both ways. Responses, refusals and exits then return on it. It becomes the route back
-//! only when it has proved its address: by a key if that has no port, and otherwise by a question to that port.
+//! only when the other node has proved its address. A node without a port proves it by a key. Any other node is asked at
+//! its port whether the connection is its own.
 //!
 //! | file | job |
 //! | --- | --- |
@@ -88,7 +89,7 @@ struct Totals {
 pub(crate) struct Origin {
     /// The address of its other end.
     pub(crate) ip: IpAddr,
-    /// Dangling unless the connection serves both ways.
+    /// The way back for refusals. It leads nowhere unless the connection serves both ways.
     peer: Weak<Peer>,
 }
 
@@ -257,8 +258,8 @@ fn ordered(table: &Mutex<Table>, keep: fn(&Peer) -> bool) -> Vec<Arc<Peer>> {
 }
 
 impl Node {
-    /// Refuses the messages of nodes without a port if senders need certificates, and otherwise can't answer them. For
-    /// a server whose rules rely on its senders' addresses.
+    /// Accepts no two-way connections of nodes without a port, for a server whose rules rely on its senders' addresses.
+    /// Their messages are then refused if senders need certificates, and otherwise get no responses.
     pub fn require_sender_ports(&self) {
         (self.inner.peers.requires_ports).store(true, Ordering::Relaxed);
     }

@@ -107,7 +107,7 @@ impl Peers {
         (state.mode, state.place) = (Mode::Closed, None);
         drop(state);
         peer.changed.notify_waiters();
-        // A connection that ends in order has stopped being a route before.
+        // A connection that ends in order is no longer a route. So this one may have lost messages.
         if was_route && !table.is_closed {
             self.report_gaps(&mut table, address);
         }

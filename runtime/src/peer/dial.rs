@@ -32,7 +32,7 @@ pub(super) enum Opening {
     OneWay,
     /// A dialled one with a handshake.
     Dialled,
-    /// That, or one that the other node has dialled.
+    /// One that the other node has dialled and confirms, or else a dialled one with a handshake.
     Any,
 }
 
@@ -60,7 +60,8 @@ impl Peers {
     /// Replaces the route to a node with a new connection, which takes its links and waiting messages. The end of the
     /// old one is not reported.
     ///
-    /// Messages move only once. Otherwise those of an actor that keeps trying would pile up for a dead node.
+    /// A message that has moved once is dropped the next time. Otherwise the messages of an actor that keeps relinking
+    /// would pile up for a dead node.
     pub(crate) fn reconnect(self: &Arc<Self>, address: SocketAddr, scope: LinkScope) {
         let mut table = lock(&self.table);
         let Some(old) = table.routes.get(&address).cloned() else {

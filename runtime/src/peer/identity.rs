@@ -24,7 +24,7 @@ impl Identity {
 
     /// Returns the key that a node without a port shows to the nodes that it connects to.
     pub(super) fn key(self) -> u128 {
-        // No connection goes to the IP address with these bits.
+        // As an IP address, these bits are a multicast one. So no token is derived from the same number.
         derive(self.0, u128::MAX)
     }
 

@@ -41,7 +41,7 @@ impl Peers {
             let (queue, size) = (&mut state.queue, body.len());
             let all = self.totals.waiting.load(Ordering::Relaxed);
             let is_excess = !queue.has_room(size, limits.peer, all, limits.peers);
-            // A handler can't wait for room before it responds, so its response does.
+            // A handler can't wait for room before it responds, so a response may exceed the peer's limit.
             let may_exceed = || {
                 is_request(to.id.as_str()) && size <= limits.body && all + size <= limits.peers / 2
             };

@@ -44,7 +44,7 @@ pub(super) enum Mode {
     Proposed,
     /// Both nodes write messages.
     TwoWay,
-    /// Both nodes did, and this one has asked to close the idle connection.
+    /// It serves both ways, but this node has asked to close it for idleness, and holds its messages until the answer.
     Paused,
     /// It takes no further messages.
     Closed,

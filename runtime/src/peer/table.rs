@@ -9,8 +9,8 @@ use runtime_core::Pid;
 
 use super::state::Peer;
 
-/// Number of later requests without a response after which a request's connection may be forgotten. Its response then
-/// goes to the asker's address.
+/// Number of open requests in each of the two generations of [`Table::requests`]. When the later one is full, the
+/// earlier one is forgotten, and its responses go to their askers' addresses.
 const MAX_OPEN_REQUESTS: usize = 100_000;
 
 /// The connections of a node. Locked before the state of any of them.

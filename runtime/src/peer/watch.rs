@@ -21,10 +21,11 @@ use crate::sync::lock;
 
 /// Number of heartbeats in [`Limits::peer_silence`](crate::Limits::peer_silence).
 const BEATS_PER_SILENCE: u32 = 12;
-/// Number of heartbeats for which a ping may stay unanswered. It follows the last sign of life within two more, so a dead
-/// machine is noticed within half of the silence.
+/// Number of heartbeats for which a ping may stay unanswered. The ping leaves at most two heartbeats after the last sign
+/// of life. So a dead machine is noticed within six, which is half of the silence.
 const UNANSWERED_BEATS: u32 = 4;
-/// Number of heartbeats between two checks of a connection that has none. A master has one for each agent.
+/// Interval between two checks of a connection of Mesos' protocols, in heartbeats. Longer, since a master has one such
+/// connection for each agent.
 const UNWATCHED_BEATS: u32 = 3;
 /// Minimum time between two heartbeats.
 const MIN_BEAT: Duration = Duration::from_millis(1);
@@ -85,7 +86,7 @@ impl Peers {
                     limits.peer_silence
                 };
                 let silent = state.unanswered.map(|since| since + silence);
-                // Responses beyond the limit take the room of all peers.
+                // Responses beyond this peer's limit use room that all peers share, so the peer must keep reading.
                 let has_excess = state.queue.bytes() > state.queue.limited_bytes();
                 let stalled = has_excess.then(|| state.written + limits.write_time);
                 if is_over(silent) || is_over(stalled) {
@@ -116,6 +117,7 @@ impl Peers {
         }
     }
 
+    /// Pings a quiet peer. A peer whose ping may wait behind unread messages gets a pong in advance.
     fn beat(&self, peer: &Peer, state: &mut State) {
         let heartbeats = &mut state.heartbeats;
         let is_quiet = !take(&mut heartbeats.has_heard) && !heartbeats.is_held_back;
@@ -201,7 +203,7 @@ impl Peers {
         match (signal, state.mode) {
             (Signal::Ping(number), mode) => {
                 state.heartbeats.received = number;
-                // After a pause, the pong follows.
+                // A paused connection sends its pong when it resumes.
                 if mode == Mode::TwoWay {
                     self.pong(peer, &mut state);
                 }
