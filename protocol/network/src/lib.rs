@@ -1,0 +1,55 @@
+//! The private network of a group, as scheduler and agent agree on it.
+//!
+//! 1. The scheduler sends an [`Update`] to the actor [`ACTOR`] of an agent, and gets a [`Report`] back. That tells
+//!    whether the agent can have such networks, and gives its machine's key.
+//! 2. Further updates carry the [`List`] of each group that runs there.
+//! 3. A task asks for the network with [`request`]. Its container joins once a list of its own framework names its
+//!    executor. So a launch alone grants nothing, and in a closed cluster only servers can send lists.
+//!
+//! Nothing here is secret. A machine's private key never leaves it.
+
+mod list;
+pub mod probe;
+mod update;
+mod values;
+
+use messages::v1::{Label, Labels, NetworkInfo};
+
+pub use list::{List, ListError, MAX_MACHINES, MAX_MEMBERS, MAX_SERVICES, Machine, Service};
+pub use update::{GroupReport, Obstacle, Report, Update};
+pub use values::{GroupName, HostName, PublicKey, Subnet, ValueError};
+
+/// The name of the agent's actor. Agents of release 1.12 don't have it.
+pub const ACTOR: &str = "group-networks";
+
+/// The name under which a task asks for its group's network. An agent that doesn't know it fails the launch.
+pub const NETWORK: &str = "mesos-group";
+
+/// Maximum number of lists that an agent keeps.
+pub const MAX_GROUPS: usize = 1000;
+
+/// The label of a [`request`] that names the group.
+const GROUP_LABEL: &str = "group";
+
+/// Returns the entry of `network_infos` that asks for a group's network. It follows that of the bridge, which is the
+/// container's way out. Only the mapped ports can be reached through the bridge.
+pub fn request(group: &GroupName) -> NetworkInfo {
+    let label = Label {
+        key: GROUP_LABEL.to_owned(),
+        value: Some(group.to_string()),
+    };
+    NetworkInfo {
+        name: Some(NETWORK.to_owned()),
+        labels: Some(Labels {
+            labels: vec![label],
+        }),
+        ..NetworkInfo::default()
+    }
+}
+
+/// Returns the group that a [`request`] names, or `None` if `info` is for another network.
+pub fn requested_group(info: &NetworkInfo) -> Option<Result<GroupName, ValueError>> {
+    let mut labels = info.labels.iter().flat_map(|it| &it.labels);
+    let label = labels.find(|it| it.key == GROUP_LABEL);
+    (info.name() == NETWORK).then(|| label.map_or("", Label::value).parse())
+}
