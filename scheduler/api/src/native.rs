@@ -340,8 +340,10 @@ fn deploy(call: &Call<'_>) -> Handled {
     let found = call.settings().read(&call.body()?)?;
     let unknown = found.unknown_dependencies(call.state);
     let misplaced = found.misplaced_volumes(call.state);
+    let outside = found.outside_networks(call.state);
     let warnings = found.warnings.iter().chain(&unknown).chain(&misplaced);
     let warnings = warnings
+        .chain(&outside)
         .map(|it| (it.path.clone(), it.message.clone()))
         .collect();
     let changes = found.workloads.iter().map(|it| describe(it, call.state));

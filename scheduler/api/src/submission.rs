@@ -138,6 +138,7 @@ impl Submission {
         let unknown = source.unknown_dependencies(call.state);
         source.warnings.extend(unknown);
         source.warnings.extend(source.misplaced_volumes(call.state));
+        source.warnings.extend(source.outside_networks(call.state));
         source.warnings.extend(source.ended_schedules(call.now));
         let entry = Entry::new(call.request).about(&request);
         let is_dry_run = matches!(request, Request::Deploy { dry_run: true, .. });

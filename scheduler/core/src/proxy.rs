@@ -127,7 +127,7 @@ impl ProxyConfig {
     /// Returns the numbers that a definition publishes by itself, each with its port's key.
     pub(crate) fn numbers(&self, spec: &Spec) -> Vec<(u16, String)> {
         let mut numbers = Vec::new();
-        for (_, key, port) in spec.task.tcp_ports() {
+        for (_, key, port) in spec.task.open_ports() {
             // A task that listens on its service port needs that number for itself.
             let is_served = self.serves_service_ports
                 && port.service != 0

@@ -8,6 +8,7 @@
 //! | `workload/NAME@outcome/VERSION` | the end of that version's rollout |
 //! | `workload/NAME@instance/ID` | an instance |
 //! | `deployment/ID`, `group/NAME`, `volume/ID` | a deployment, a group, a discarded volume |
+//! | `network/GROUP` | the list of a private network |
 //! | `restored` | the tasks and volumes that a restored state doesn't know |
 //! | `secret/NAME` | the time of the change in 8 bytes, then the value |
 //!
@@ -37,7 +38,8 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// Format 4 has added canaries, jobs before a rollout, the variables of a run, authors, files,
 /// `uses`, published ports and the proxy. Format 5 has added the outcomes of versions, former ports, the time
 /// of the latest launch, and the absent agents of a restore. Format 6 has added references to addresses, and the authors of deployments.
-/// Format 7 has added uploaded files, jobs that resume or have volumes, moves of volumes, the uptime, and the agents of finished runs.
+/// Format 7 has added uploaded files, jobs that resume or have volumes, moves of volumes, the uptime, the agents of finished runs,
+/// and private networks.
 const FORMAT: u32 = 7;
 
 /// Earlier formats had another layout in ZooKeeper, which a scheduler replaces before it can read their records.
@@ -232,6 +234,9 @@ pub(crate) fn changes(
     for (name, _, group) in differences(&old.groups, &new.groups) {
         writes.push(Write::json(format!("group/{name}"), group));
     }
+    for (name, _, network) in differences(&old.networks, &new.networks) {
+        writes.push(Write::json(format!("network/{name}"), network));
+    }
     for (id, _, volume) in differences(&old.discarded_volumes, &new.discarded_volumes) {
         writes.push(Write::json(format!("volume/{id}"), volume));
     }
@@ -380,6 +385,7 @@ pub fn load(records: &Records) -> Result<State, RecordError> {
                 }
             }
             ("group", rest) => drop(state.groups.insert(name(rest)?, parse(key, value)?)),
+            ("network", rest) => drop(state.networks.insert(name(rest)?, parse(key, value)?)),
             ("volume", id) => drop(
                 state
                     .discarded_volumes

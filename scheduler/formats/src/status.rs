@@ -3,6 +3,7 @@
 mod addresses;
 mod evacuation;
 mod history;
+mod network_faults;
 mod port_faults;
 mod reasons;
 mod summaries;
@@ -67,6 +68,8 @@ pub struct Status {
     pub is_per_agent: bool,
     /// A published port that can't be opened or may not work, with the cause.
     pub port_fault: Option<String>,
+    /// The reason why connections in its private network may fail.
+    pub network_fault: Option<String>,
     /// The offer that its launches wait for.
     pub demand: Option<Demand>,
     /// The services and jobs that it waits for.
@@ -275,10 +278,15 @@ impl Status {
             availability: Availability::of(workload, now),
             crashes: (workload.delay.filter(|it| it.is_crash_loop(now))).map(|it| it.failures),
             is_per_agent: spec.service().is_some_and(|it| it.count == Count::PerAgent),
-            port_fault: fault.map(|fault| match fault {
-                PortFault::Taken { port, reason } => format!("port {port}: {reason}"),
-                _ => port_faults::summary(fault),
+            port_fault: fault.and_then(|fault| match fault {
+                PortFault::Taken { port, reason } => Some(format!("port {port}: {reason}")),
+                PortFault::Network(_) => None,
+                _ => Some(port_faults::summary(fault)),
             }),
+            network_fault: match fault {
+                Some(PortFault::Network(fault)) => Some(network_faults::summary(fault)),
+                _ => None,
+            },
             demand: reasons::demand(workload, now),
             waits_for: reasons::awaited(workload),
             never_fits,

@@ -4,6 +4,7 @@ mod doubts;
 mod files;
 mod hints;
 mod jobs;
+mod networks;
 mod pods;
 mod schema;
 

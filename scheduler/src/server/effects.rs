@@ -7,7 +7,7 @@ use client::cluster::Cluster;
 use messages::v1::master::response::{GetAgents, get_agents};
 use messages::v1::offer::Operation;
 use messages::v1::{AgentId, Filters, OfferId, TaskId, TaskState, TaskStatus};
-use runtime::Context;
+use runtime::{Context, Pid};
 use scheduler_api::Stored;
 use scheduler_core::event::Event;
 use scheduler_core::state::{Outcome, State};
@@ -61,6 +61,14 @@ impl Leader {
             }
             Effect::Acknowledge(status) => _ = self.driver.acknowledge(&status)?,
             Effect::Route(routing) => self.proxies.route(&routing, context),
+            Effect::UpdateNetworks(agent, update) => {
+                let actor = Pid::new(group_network::ACTOR, agent);
+                // The link tells whether the agent has that actor.
+                if update.wants_lists {
+                    context.link(&actor);
+                }
+                context.send(&actor, update);
+            }
             Effect::ListAgents => self.list_agents(context),
             Effect::Probe(check, request) => self.probe(check, request, context),
         }

@@ -12,7 +12,7 @@ use messages::v1::scheduler::call::UpdateFramework;
 use messages::v1::{AgentId, FrameworkId, InverseOffer, Offer, TaskId, TaskStatus};
 use model::claims::ClaimReport;
 use runtime::metrics::{Counter, Gauge};
-use runtime::{Actor, Context, Declaration, Instant, Pid, Timer, local_message};
+use runtime::{Actor, Context, Declaration, ExitReason, Instant, Pid, Timer, local_message};
 use scheduler_api::{Abdicate, EventStreams, Follow, Stored, Submit};
 use scheduler_core::records::Write;
 use scheduler_core::request::{self, Change, Request};
@@ -271,6 +271,12 @@ impl Actor for Leader {
                     leader.feed(Input::ProxyReported(task, report), context);
                 },
             )
+            .on(
+                "The state of the private networks on an agent.",
+                |leader, from, report: group_network::Report, context| {
+                    leader.feed(Input::NetworksReported(from.address, Some(report)), context);
+                },
+            )
             .on_local(
                 "The release of a proxy.",
                 |leader, _, message: Introduced, _| leader.proxies.note_release(message),
@@ -296,6 +302,12 @@ impl Actor for Leader {
     fn initialize(&mut self, context: &mut Context<'_, Self>) {
         self.driver.start(context);
         self.lose_master(Input::Disconnected, context);
+    }
+
+    fn exited_with(&mut self, peer: &Pid, reason: ExitReason, context: &mut Context<'_, Self>) {
+        if reason == ExitReason::Unknown && *peer == Pid::new(group_network::ACTOR, peer.address) {
+            self.feed(Input::NetworksReported(peer.address, None), context);
+        }
     }
 
     fn flush(&mut self, context: &mut Context<'_, Self>) {
@@ -329,9 +341,13 @@ impl BatchActor for Leader {
     fn take_writes(&mut self, context: &mut Context<'_, Self>) -> Option<Vec<Write>> {
         let writes = self.core.take_writes();
         let must_renew = self.renewal_time().is_some_and(|it| context.now() >= it);
-        // A leader that was replaced without noticing would kill its successor's tasks as unknown.
-        let kills = (self.batch.effects().iter()).any(|it| matches!(it, Effect::Kill(_)));
-        (!writes.is_empty() || must_renew || kills).then_some(writes)
+        // A leader that was replaced without noticing would kill its successor's tasks as unknown, or take them out of
+        // their networks.
+        let may_harm = self.batch.effects().iter().any(|effect| match effect {
+            Effect::UpdateNetworks(_, update) => !update.changes.is_empty(),
+            effect => matches!(effect, Effect::Kill(_)),
+        });
+        (!writes.is_empty() || must_renew || may_harm).then_some(writes)
     }
 
     fn store(&mut self, writes: Vec<Write>, context: &mut Context<'_, Self>) {

@@ -24,6 +24,16 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "scheduler_groups",
         "Groups of services.",
     ),
+    Description::gauge(
+        "scheduler/networks",
+        "scheduler_networks",
+        "Groups with a private network.",
+    ),
+    Description::gauge(
+        "scheduler/networks_largest_members",
+        "scheduler_networks_largest_members",
+        "Tasks in the private network that has the most.",
+    ),
     Description::gauge("scheduler/secrets", "scheduler_secrets", "Stored secrets."),
     Description::gauge(
         "scheduler/deployments",

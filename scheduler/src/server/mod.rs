@@ -3,7 +3,7 @@
 //! | actor | job | messages |
 //! | --- | --- | --- |
 //! | `Candidate`, in each process | stands for election, publishes the routes, and spawns the leader | `PassOn`, `Failed` |
-//! | `Leader`, in the elected one | feeds the core of `scheduler-core`, and stores its writes in the [`Store`] | `Submit`, `Follow`, `Abdicate`, `Rivals`, `Reported`, `Introduced`, `ListProxies` |
+//! | `Leader`, in the elected one | feeds the core of `scheduler-core`, and stores its writes in the [`Store`] | `Submit`, `Follow`, `Abdicate`, `Rivals`, `Reported`, `Introduced`, `ListProxies`, the networks' `Report` |
 //! | `UploadStore`, in each process | keeps the uploads on this server's disk | `Put`, `Keep`, `ListWanted`, `Read`, `Verify` |
 
 mod candidate;

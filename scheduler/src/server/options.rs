@@ -104,6 +104,12 @@ const FLAGS: &[Flag] = &[
     )
     .default("16GB"),
     Flag::text("name", "Name of the framework.").default("mesos-scheduler"),
+    Flag::text(
+        "network_subnet",
+        "Addresses of each group's private network. No machine may have a route into it.\n\
+         A network keeps its subnet while it has tasks.",
+    )
+    .default("10.232.0.0/16"),
     Flag::integer("port", "Port to listen on.").default("8080"),
     Flag::path(
         "previous_secrets_key",
@@ -269,6 +275,8 @@ impl Options {
                     is_user_on_demand: flags.get("proxy_user_on_demand")?,
                     reserved_ports: reserved_ports(flags)?,
                 },
+                network_subnet: (flags.get::<String>("network_subnet")?.parse())
+                    .map_err(|error| format!("Invalid --network_subnet: {error}"))?,
                 launch_timeout: flags.get("task_launch_timeout")?,
                 refuse_secrets,
             },

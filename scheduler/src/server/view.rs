@@ -70,12 +70,15 @@ impl View {
         let workloads = || state.workloads.values();
         let waiting = workloads().filter_map(|it| it.waiting.as_ref());
         let holders = workloads().flat_map(|it| it.volume_holders());
+        let members = state.networks.values().map(|it| it.list.members().count());
         let counts = [
             ("elected", usize::from(self.is_leading())),
             ("subscribed", usize::from(self.master_url.load().is_some())),
             ("services", state.services().count()),
             ("jobs", state.jobs().count()),
             ("groups", state.groups.len()),
+            ("networks", state.networks.len()),
+            ("networks_largest_members", members.max().unwrap_or(0)),
             ("secrets", state.secrets.len()),
             ("deployments", state.deployments.len()),
             (

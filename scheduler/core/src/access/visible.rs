@@ -25,6 +25,7 @@ impl Rights {
             version: state.version,
             workloads: self.visible_entries(&state.workloads),
             groups: self.visible_entries(&state.groups),
+            networks: self.visible_entries(&state.networks),
             secrets: self.visible_entries(&state.secrets),
             deployments: deployments.map(|it| (it.id.clone(), it)).collect(),
             past_deployments: past.filter_map(|it| self.visible_deployment(it)).collect(),

@@ -3,9 +3,35 @@
 use model::abilities::{ATTRIBUTE, Ability};
 
 use crate::spec::{Engine, Network, Task, VolumeSource};
-use crate::state::Agent;
+use crate::state::{Agent, NetworkSupport, Shortage};
 
 impl Agent {
+    /// Returns the reason why it could not run a task even if it were idle, as far as it is known.
+    pub(crate) fn lack(&self, task: &Task) -> Option<Shortage> {
+        let lacks_networks = matches!(self.network_support, NetworkSupport::Missing(_));
+        if lacks_networks && task.private_network.is_some() {
+            return Some(Shortage::Network);
+        }
+        self.missing_ability(task).map(Shortage::Ability)
+    }
+
+    /// Returns whether a task needs no private network, or the agent has said that it can have one.
+    pub(crate) fn confirms_network(&self, task: &Task) -> bool {
+        task.private_network.is_none() || self.network_support == NetworkSupport::Present
+    }
+
+    /// Returns the words for the reason why it takes no member of a private network, with the remedy.
+    pub(crate) fn network_obstacle(&self, task: &Task) -> Option<String> {
+        let host = task.private_network.as_ref().and(Some(&self.host))?;
+        match &self.network_support {
+            NetworkSupport::Missing(obstacle) => Some(format!("on {host}, {obstacle}")),
+            NetworkSupport::Silent => Some(format!(
+                "the agent on {host} doesn't answer the scheduler; let each reach the other's port"
+            )),
+            NetworkSupport::Unknown | NetworkSupport::Present => None,
+        }
+    }
+
     /// Returns an ability that a task needs and this agent lacks, as far as its offers have told.
     pub(crate) fn missing_ability(&self, task: &Task) -> Option<Ability> {
         let missing = self.attributes.get(ATTRIBUTE)?;

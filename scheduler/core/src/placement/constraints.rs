@@ -69,7 +69,7 @@ impl<'a> Constraints<'a> {
     ) {
         let is_suitable = |(agent, _): &(&Agent, bool)| {
             let mut others = self.rules.iter().filter(|rule| !rule.is_group());
-            others.all(|rule| rule.allows(agent)) && agent.missing_ability(self.task).is_none()
+            others.all(|rule| rule.allows(agent)) && agent.lack(self.task).is_none()
         };
         let agents = Vec::from_iter(agents.filter(is_suitable));
         for rule in &mut self.rules {
@@ -101,7 +101,7 @@ impl<'a> Constraints<'a> {
     /// Returns why the agent may not get one more instance.
     pub(crate) fn refusal(&self, agent: &Agent) -> Option<Shortage> {
         match self.rules.iter().all(|rule| rule.allows(agent)) {
-            true => agent.missing_ability(self.task).map(Shortage::Ability),
+            true => agent.lack(self.task),
             false => Some(Shortage::Constraint),
         }
     }

@@ -112,10 +112,11 @@ pub(super) fn mesos(parts: &TaskParts<'_>, task: &Task) -> ContainerInfo {
         }
     };
     let networks = bridge.into_iter().chain(task.named_networks());
+    let private = super::private_network::request(parts);
     ContainerInfo {
         r#type: Type::Mesos.into(),
         mesos: image.map(|image| MesosInfo { image: Some(image) }),
-        network_infos: networks.map(network).collect(),
+        network_infos: networks.map(network).chain(private).collect(),
         linux_info: task.linux.as_ref().map(linux),
         tty_info: terminal(task),
         ..ContainerInfo::default()

@@ -7,6 +7,7 @@ mod container;
 mod disks;
 mod files;
 mod pod;
+mod private_network;
 mod room;
 mod spread;
 mod task_info;
@@ -16,6 +17,7 @@ pub use arguments::{join_arguments, shell_word};
 pub(crate) use constraints::{Constraints, whole_match};
 pub(crate) use disks::has_disks;
 pub(crate) use pod::task_group;
+pub(crate) use private_network::member_variables;
 pub(crate) use room::{Allotment, Room, amounts, has_fixed_ports, scalars, shortage};
 pub(crate) use spread::{Candidates, Placing, Rank, Reputation};
 pub(crate) use task_info::{TaskParts, Variables, inner_port, task_info, variable_name};
@@ -29,7 +31,7 @@ use model::AgentId;
 use model::attributes::v0_value;
 use model::resources::V0Value;
 
-use crate::state::Agent;
+use crate::state::{Agent, NetworkSupport};
 
 impl Agent {
     /// Returns the properties of an agent as Mesos describes it.
@@ -54,6 +56,7 @@ impl Agent {
             attributes,
             port: None,
             ip: None,
+            network_support: NetworkSupport::Unknown,
         }
     }
 

@@ -299,6 +299,7 @@ impl Case {
                 owners: &BTreeMap::new(),
                 used: Vec::new(),
             },
+            network: None,
             launch_timeout: seconds(300),
             uptime: None,
             resumed: Some(if self.has("back") { NOW } else { OLD }),

@@ -4,6 +4,7 @@
 //! of the instances. It is final: the scheduler only carries it out. It has no memory: after a failover, the same
 //! state gives the same plan. `cases.rs` specifies it by examples.
 
+mod backends;
 mod backoff;
 mod canary;
 #[cfg(test)]
@@ -17,6 +18,7 @@ mod stop_reason;
 mod triggers;
 mod unknown;
 
+pub(crate) use backends::{NetworkFacts, RouterFacts};
 pub(crate) use backoff::STABLE_UPTIME;
 pub use backoff::delay_after_end;
 pub(crate) use members::health_verdicts;
@@ -29,9 +31,11 @@ use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
+use model::TaskId;
+
 use crate::spec::{Count, Kind, Service};
 use crate::state::{Goal, Instance, Obstacle, Phase, PortFault, Revision, Stage, Uptime, Workload};
-use crate::{InstanceId, Name, Timestamp, proxy};
+use crate::{InstanceId, Name, Timestamp};
 use routes::Routes;
 
 /// The least that is left of a longer timeout after an outage, so that agents can return and tasks be checked.
@@ -54,6 +58,8 @@ pub(crate) struct Situation<'a> {
     pub(crate) volume_obstacles: BTreeMap<&'a InstanceId, Obstacle>,
     pub(crate) unknown: Unknown<'a>,
     pub(crate) ports: PortFacts<'a>,
+    /// The private network of its group, if it is a member.
+    pub(crate) network: Option<NetworkFacts<'a>>,
     /// Time after which a task that does not run yet has failed.
     pub(crate) launch_timeout: Duration,
     /// The end of the scheduler's last outage. `None` while there is no master.
@@ -101,6 +107,8 @@ pub(crate) struct Plan {
     pub(crate) spares: Option<Vec<InstanceId>>,
     /// The addresses behind each of its published ports.
     pub(crate) routes: BTreeMap<u16, Arc<[String]>>,
+    /// The tasks that get the new connections to its names, if it is a member of a private network.
+    pub(crate) backends: Option<BTreeSet<TaskId>>,
     /// The reason why something that is needed can't be done yet.
     pub(crate) obstacle: Option<Obstacle>,
     /// The reason why old instances stay, if their successors can't fit.
@@ -153,9 +161,9 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
     let obstacle = |it: &Instance| situation.volume_obstacles.get(&it.id).cloned();
     let at_volumes = on_volumes(workload, &launch).find_map(obstacle);
     // Whoever waits for the deployment will connect next.
-    let is_unserved =
-        own.progress == Progress::Done && workload.stage != Stage::Done && !routes.are_served();
-    let at_proxies = is_unserved.then(|| Obstacle::Dependency(proxy::name()));
+    let is_arriving = own.progress == Progress::Done && workload.stage != Stage::Done;
+    let at_proxies = is_arriving.then(|| routes.unserved()).flatten();
+    let is_unserved = at_proxies.is_some();
     let in_cluster = unknown
         .or(moving)
         .or(at_volumes)
@@ -181,6 +189,7 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
         launch,
         obstacle: dependency.or(in_cluster),
         port_fault: routes.fault(&situation.ports.used),
+        backends: routes.take_backends(),
         routes: routes.into_lists(),
         progress,
         wake: own.wake.into_iter().chain(reports_due).min(),

@@ -1,14 +1,17 @@
-//! The published ports of a service, and the instances behind them.
+//! The published ports of a service, and the instances behind them and behind its names in a private network.
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use model::TaskId;
+
 use super::Situation;
+use super::backends::{Backends, NetworkFacts};
 use crate::proxy::{Knowledge, ProxyConfig, Reports};
 use crate::spec::Spec;
-use crate::state::{Goal, Instance, Phase, PortFault, Workload};
-use crate::{Name, Timestamp};
+use crate::state::{Goal, Instance, Obstacle, Phase, PortFault, Workload};
+use crate::{Name, Timestamp, proxy};
 
 /// The facts about published ports that a plan depends on.
 #[derive(Debug, PartialEq)]
@@ -26,6 +29,8 @@ pub(super) struct Routes<'a> {
     service: &'a Workload,
     all: BTreeMap<u16, Route<'a>>,
     proxies: &'a Reports,
+    /// `None` unless it is a member of a private network.
+    backends: Option<Backends<'a>>,
     /// A number that it wants, and that another service has.
     pub(super) contested: Option<PortFault>,
 }
@@ -42,10 +47,15 @@ struct Route<'a> {
 impl<'a> Routes<'a> {
     pub(super) fn new(service: &'a Workload, situation: &Situation<'a>) -> Self {
         let ports = &situation.ports;
+        let backends = service.is_member().then(|| {
+            let receivers = choose_receivers(service, situation);
+            Backends::new(service, &receivers, situation.network.clone())
+        });
         let mut routes = Self {
             service,
             all: BTreeMap::new(),
             proxies: ports.proxies,
+            backends,
             contested: None,
         };
         let receivers = OnceCell::new();
@@ -69,9 +79,12 @@ impl<'a> Routes<'a> {
         routes
     }
 
-    /// Records that the plan stops an instance. Returns `false`, and records nothing, if it is the last address that
-    /// some proxy knows, and that proxy may still learn another one.
-    pub(super) fn release(&mut self, instance: &Instance) -> bool {
+    /// Records that the plan stops an instance. Fails, and records nothing, if it is the last address that some
+    /// proxy or router knows, which may still learn another one.
+    pub(super) fn release(&mut self, instance: &Instance) -> Result<(), Obstacle> {
+        if let Some(obstacle) = self.backends.as_ref().and_then(|it| it.holds(instance)) {
+            return Err(obstacle);
+        }
         let own =
             |port: &u16, route: &Route<'_>| address(self.service, instance, *port, &route.key);
         for (port, route) in &self.all {
@@ -89,7 +102,7 @@ impl<'a> Routes<'a> {
             };
             let known = route.known.get_or_init(|| self.proxies.knowledge(*port));
             if known.iter().any(needs_it) {
-                return false;
+                return Err(Obstacle::Dependency(proxy::name()));
             }
         }
         for (port, route) in &mut self.all {
@@ -97,20 +110,34 @@ impl<'a> Routes<'a> {
                 route.staying.remove(&own);
             }
         }
-        true
+        if let Some(backends) = &mut self.backends {
+            backends.release(instance);
+        }
+        Ok(())
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.all.is_empty()
+        self.all.is_empty() && self.backends.is_none()
     }
 
-    /// Returns the last time at which a silent proxy may have held up a stop.
+    /// Returns the last time at which a silent proxy or router may have held up a stop.
     pub(super) fn recovered(&self) -> Option<Timestamp> {
-        (!self.all.is_empty()).then_some(self.proxies.recovered)
+        let of_proxies = (!self.all.is_empty()).then_some(self.proxies.recovered);
+        of_proxies.max(self.network().map(|it| it.recovered))
+    }
+
+    fn network(&self) -> Option<&NetworkFacts<'a>> {
+        self.backends.as_ref()?.facts()
+    }
+
+    /// Returns what has yet to learn of the instances, so that each port and name leads to one.
+    pub(super) fn unserved(&self) -> Option<Obstacle> {
+        let at_proxies = (!self.are_served()).then(|| Obstacle::Dependency(proxy::name()));
+        at_proxies.or_else(|| self.backends.as_ref()?.unserved())
     }
 
     /// Returns whether each port leads to an instance on all agents whose proxies answer.
-    pub(super) fn are_served(&self) -> bool {
+    fn are_served(&self) -> bool {
         self.all.iter().all(|(port, Route { staying, .. })| {
             self.proxies.is_served(*port, |known| {
                 staying.is_empty() || known.iter().any(|it| staying.contains(it))
@@ -120,12 +147,19 @@ impl<'a> Routes<'a> {
 
     /// Returns the first reason why requests to the service, or its own requests to the `used` ports, may fail.
     pub(super) fn fault(&self, used: &[u16]) -> Option<PortFault> {
+        if let Some(fault) = self.network().and_then(|it| it.fault) {
+            return Some(PortFault::Network(fault.clone()));
+        }
         let own = || self.all.keys().find_map(|port| self.proxies.fault(*port));
         let of_used = |port: &u16| {
             let mut running = self.service.tasks().filter(|it| it.phase == Phase::Running);
             running.find_map(|it| self.proxies.fault_on(&it.agent, *port))
         };
         (self.contested.clone().or_else(own)).or_else(|| used.iter().find_map(of_used))
+    }
+
+    pub(super) fn take_backends(&mut self) -> Option<BTreeSet<TaskId>> {
+        self.backends.as_mut().map(Backends::take_tasks)
     }
 
     pub(super) fn into_lists(self) -> BTreeMap<u16, Arc<[String]>> {

@@ -9,7 +9,7 @@
 //! | unhealthy | it has reached its check's limit. One at a time if most instances fail |
 //! | outdated | enough others stay available, and its successor can fit |
 //!
-//! A surplus or outdated member also stays while it is the last one that some proxy knows.
+//! A surplus or outdated member also stays while it is the last one that some proxy or router knows.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -19,9 +19,9 @@ use std::time::Duration;
 use super::members::{Member, Standing};
 use super::routes::Routes;
 use super::{Launch, Plan, Progress, Situation, StopReason, Successor, stop_order};
+use crate::Timestamp;
 use crate::spec::{Count, Service};
 use crate::state::{Goal, Instance, Obstacle, Phase, Revision, Workload};
-use crate::{Timestamp, proxy};
 
 /// Time for which the replacement of an unhealthy instance may wait for room before the next
 /// unhealthy one is stopped.
@@ -66,7 +66,7 @@ pub(super) fn plan(
         members: Vec::new(),
         ending: Vec::new(),
         routes,
-        awaits_proxy: false,
+        held_by: None,
         plan,
     };
     let min_available = if target.spec.task.has_persistent_volumes() {
@@ -97,8 +97,8 @@ struct Planner<'a, 'r> {
     /// The instances whose tasks are meant to end.
     ending: Vec<&'a Instance>,
     routes: &'a mut Routes<'r>,
-    /// Whether an instance stays for the sake of a proxy.
-    awaits_proxy: bool,
+    /// The proxy or router for whose sake an instance stays.
+    held_by: Option<Obstacle>,
     plan: Plan,
 }
 
@@ -226,17 +226,19 @@ impl<'a> Planner<'a, '_> {
         true
     }
 
-    /// Ends an instance that may serve, unless a proxy still needs it. Returns whether it ends.
+    /// Ends an instance that may serve, unless a proxy or router still needs it. Returns whether it ends.
     fn retire(&mut self, instance: &'a Instance, reason: StopReason) -> bool {
-        let may_end = self.wanted == 0
-            || instance.phase == Phase::Unreachable
-            || self.routes.release(instance);
-        if !may_end {
-            (self.awaits_proxy, self.plan.watches_cluster) = (true, true);
-        } else if self.await_end(instance) {
+        if self.wanted > 0
+            && instance.phase != Phase::Unreachable
+            && let Err(obstacle) = self.routes.release(instance)
+        {
+            (self.held_by, self.plan.watches_cluster) = (Some(obstacle), true);
+            return false;
+        }
+        if self.await_end(instance) {
             self.plan.stop.push((instance.id.clone(), reason));
         }
-        may_end
+        true
     }
 
     /// Returns whether an outdated instance can be replaced once it has ended.
@@ -397,7 +399,7 @@ impl<'a> Planner<'a, '_> {
         let is_scaling = stable.is_some_and(|it| it.config == self.target.config);
         let is_kept = |it: &Member<'_>| it.is_current && it.instance.version != self.target.version;
         if self.members.len() == self.wanted
-            && !self.awaits_proxy
+            && self.held_by.is_none()
             && (self.members.iter()).all(|it| is_good(it) || (is_scaling && is_kept(it)))
             && self.ending.iter().all(|it| it.phase == Phase::Unreachable)
         {
@@ -414,8 +416,8 @@ impl<'a> Planner<'a, '_> {
         }
         let good = self.members.iter().filter(|it| is_good(it));
         let proven = good.filter_map(|it| self.workload.proven_at(it.instance));
-        // A wait for a proxy or for a move is no failure of this version.
-        let is_held = self.awaits_proxy
+        // A wait for a proxy, a router or a move is no failure of this version.
+        let is_held = self.held_by.is_some()
             || self
                 .workload
                 .volume_holders()
@@ -461,7 +463,7 @@ impl<'a> Planner<'a, '_> {
             return Some(Obstacle::Ending(ending.agent.host.clone()));
         }
         if self.is_confirmed() {
-            (self.awaits_proxy).then(|| Obstacle::Dependency(proxy::name()))
+            self.held_by.clone()
         } else {
             Some(Obstacle::Unconfirmed)
         }

@@ -53,6 +53,12 @@ pub(crate) enum Changed {
     Proxies,
     /// The state of this published port at some proxy.
     Port(u16),
+    /// The addresses or the fault of this group's private network.
+    Network(Name),
+    /// The agents of this group's private network, or the lists that they have.
+    Routers(Name),
+    /// An agent's ability to have private networks or tunnels.
+    NetworkSupport,
 }
 
 impl Changed {
@@ -65,6 +71,10 @@ impl Changed {
                 // A job's runs wait for the first deployment of a service that it uses.
                 let users = store.users_of(name).filter_map(|it| store.workload(it));
                 queue.add(users.filter_map(|it| it.spec().job().and(Some(&it.name))));
+                if let Some(group) = name.group().filter(|it| store.networks.contains_key(it)) {
+                    let members = store.members_of(&group);
+                    queue.add(members.filter_map(|it| it.spec().job().and(Some(&it.name))));
+                }
             }
             Self::UsedPorts(name) => queue.add(store.users_of(name)),
             // A former port closes with the last task that was given its number.
@@ -84,7 +94,11 @@ impl Changed {
                 queue.add(timed.map(|it| &it.name));
                 queue.add_cluster_watchers();
             }
-            Self::Agents | Self::Proxies | Self::Unknown => queue.add_cluster_watchers(),
+            Self::Agents | Self::Proxies | Self::Unknown | Self::NetworkSupport => {
+                queue.add_cluster_watchers()
+            }
+            Self::Network(group) => queue.add(store.members_of(group).map(|it| &it.name)),
+            Self::Routers(group) => queue.add_cluster_watchers_in(group),
             Self::DrainBegan(agent) | Self::DrainEnded(agent) => {
                 queue.add(store.workloads_on(agent));
                 queue.add_cluster_watchers();
@@ -106,7 +120,7 @@ impl Changed {
         let has_waiting_user = |service| store.users_of(service).any(|it| queue.contains(it));
         match self {
             Self::Subscribed | Self::Groups | Self::VolumesNeedOffers => true,
-            Self::AgentRestarted | Self::DrainEnded(_) => true,
+            Self::AgentRestarted | Self::NetworkSupport | Self::DrainEnded(_) => true,
             // The workload's constraints may now allow the task's agent.
             Self::TaskEnded(name) => queue.contains(name),
             // The agent for which a launch has held out may now be full or away.

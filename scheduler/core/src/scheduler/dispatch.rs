@@ -1,9 +1,9 @@
 //! Passes each input to its handlers, with the parts of the state that they need. Nothing is decided here.
 
 use super::handle::{
-    Deployer, Launcher, VolumeHandler, VolumeMover, adoption, claims, drains, migrations, offers,
-    probes, rebalancing, reconciliation, reports, restore, rollouts, runs, secrets, stops,
-    subscription, updates,
+    Deployer, Launcher, NetworkHandler, VolumeHandler, VolumeMover, adoption, claims, drains,
+    migrations, offers, probes, rebalancing, reconciliation, reports, restore, rollouts, runs,
+    secrets, stops, subscription, updates,
 };
 use super::parts::DrainCause;
 use super::update::Update;
@@ -26,7 +26,10 @@ impl Scheduler {
             }
             Input::Subscribed(id) => subscription::subscribed(store, session, id, turn),
             Input::Disconnected => subscription::disconnected(store, session),
-            Input::FrameworkRemoved => subscription::framework_removed(store, session, turn),
+            Input::FrameworkRemoved => {
+                subscription::framework_removed(store, session, turn);
+                self.routers.doubt_all();
+            }
             Input::Offers(offers) => {
                 let mut rooms = offers::read(agents, &self.settings, &offers, turn);
                 // Each step needs plans that include the changes of the one before.
@@ -34,7 +37,10 @@ impl Scheduler {
                 self.volume_handler().offered(&mut rooms, turn);
                 self.volume_mover().offered(&mut rooms, turn);
                 self.plan_changed(turn);
-                let mut launcher = Launcher::new(&mut self.store, &self.settings, &self.ports);
+                let offering = rooms.iter().map(|it| it.agent.id.clone());
+                self.network_handler().ask(offering, turn.now);
+                let mut launcher =
+                    Launcher::new(&mut self.store, &self.settings, &self.ports, &self.routers);
                 let queue = &mut self.launch_queue;
                 offers::place(
                     &mut launcher,
@@ -70,6 +76,9 @@ impl Scheduler {
                 if let Some((_, proxy)) = store.find_task(&task) {
                     self.ports.record_report(&proxy, report, turn.now);
                 }
+            }
+            Input::NetworksReported(agent, report) => {
+                self.network_handler().reported(agent, report, turn)
             }
             Input::Groups(groups) => {
                 self.settings.set_groups(groups, store);
@@ -131,6 +140,7 @@ impl Scheduler {
         migrations::add_agent_ports(&mut self.store, &mut self.agents);
         self.volume_handler().agents_listed(turn);
         self.volume_mover().agents_listed(turn.now);
+        self.network_handler().agents_listed(turn.now);
         let (store, agents) = (&mut self.store, &self.agents);
         migrations::add_disks(store, agents, &self.volumes);
         reconciliation::ask_about_missing_agents(store, agents, &self.launch_queue, turn);
@@ -157,6 +167,7 @@ impl Scheduler {
             Timer::CheckSpread => {
                 rebalancing::request_check(&self.store, &self.session, &mut self.agents, turn)
             }
+            Timer::Router(agent) => self.network_handler().expire(agent),
             Timer::ListAgents | Timer::ReportsDue => {}
         }
     }
@@ -170,6 +181,7 @@ impl Scheduler {
             self.agents.shift(step);
             self.failures.shift(step);
             self.ports.shift(step);
+            self.routers.shift(step);
             self.launch_queue.shift(step);
         }
         if self.clock.was_paused(turn.timers.next_due(), turn.now) {
@@ -182,6 +194,16 @@ impl Scheduler {
             store: &mut self.store,
             settings: &self.settings,
             ports: &self.ports,
+        }
+    }
+
+    pub(super) fn network_handler(&mut self) -> NetworkHandler<'_> {
+        NetworkHandler {
+            store: &mut self.store,
+            routers: &mut self.routers,
+            agents: &mut self.agents,
+            session: &self.session,
+            subnet: self.settings.config().network_subnet,
         }
     }
 

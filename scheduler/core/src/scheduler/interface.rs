@@ -1,5 +1,7 @@
 //! The inputs and effects of the decision core.
 
+use std::net::SocketAddr;
+
 use messages::v1::master::response::get_agents;
 use messages::v1::offer::Operation;
 use messages::v1::quota::QuotaConfig;
@@ -47,6 +49,8 @@ pub enum Input {
     NotReached(CheckId, String),
     /// The answer of the proxy with this task to [`Effect::Route`]. `None` if it has stopped answering.
     ProxyReported(TaskId, Option<Report>),
+    /// The answer of the agent at this address to [`Effect::UpdateNetworks`]. `None` if it has no actor for that.
+    NetworksReported(SocketAddr, Option<group_network::Report>),
     /// Changed settings of the groups. The framework must then have the new [roles](super::Scheduler::roles).
     Groups(Groups),
     /// The end of a batch, or the time of [the next timer](super::Scheduler::next_tick).
@@ -84,6 +88,8 @@ pub enum Effect {
     Probe(CheckId, ProbeRequest),
     /// Sends the address lists to the proxies, now and whenever one connects anew.
     Route(Routing),
+    /// Sends lists of private networks, or only a question, to the agent at this address.
+    UpdateNetworks(SocketAddr, group_network::Update),
 }
 
 /// A task on its agent.

@@ -29,7 +29,9 @@ use crate::records::Write;
 use crate::state::State;
 use changes::Changed;
 use clock::{Clock, ClockStep};
-use parts::{Agents, Failures, LaunchQueue, OpenClaims, PlanQueue, Ports, Session, Volumes};
+use parts::{
+    Agents, Failures, LaunchQueue, OpenClaims, PlanQueue, Ports, Routers, Session, Volumes,
+};
 use turn::{Timer, Timers, Turn};
 
 pub use handle::definitions::MAX_REVISIONS;
@@ -49,6 +51,7 @@ pub struct Scheduler {
     failures: Failures,
     volumes: Volumes,
     ports: Ports,
+    routers: Routers,
     plan_queue: PlanQueue,
     launch_queue: LaunchQueue,
     claims: OpenClaims,
@@ -77,7 +80,7 @@ impl Scheduler {
         let agents = Agents::new(handle::migrations::lacks_agent_ports(&store));
         handle::migrations::add_outcomes(&mut store);
         handle::proxies::record_running(&store, &agents, &mut ports, now);
-        Self {
+        let mut scheduler = Self {
             settings: Settings::new(config, &store),
             store,
             session: Session::new(now),
@@ -85,12 +88,15 @@ impl Scheduler {
             failures: Failures::default(),
             volumes,
             ports,
+            routers: Routers::default(),
             plan_queue: PlanQueue::default(),
             launch_queue: LaunchQueue::default(),
             claims: OpenClaims::default(),
             clock: Clock::default(),
             timers,
-        }
+        };
+        scheduler.network_handler().resume(now);
+        scheduler
     }
 
     /// Handles an input.

@@ -20,6 +20,7 @@ use crate::{Name, Timestamp};
 
 impl Scheduler {
     pub(super) fn end_batch(&mut self, turn: &mut Turn<'_, '_>) {
+        self.network_handler().review_unknown();
         self.plan_changed(turn);
         let has_all_agents = self
             .session
@@ -32,6 +33,10 @@ impl Scheduler {
         self.plan_changed(turn);
         let routing = self.ports.take_routing(&self.store);
         turn.effects.extend(routing.map(Effect::Route));
+        if let Some(framework) = &self.store.framework_id {
+            let subnet = self.settings.config().network_subnet;
+            self.routers.send(framework, subnet, turn);
+        }
         let of_moves = claims::for_moves(&self.store, &self.volumes, &self.settings);
         self.claims.set_moves(of_moves);
         turn.effects
@@ -55,6 +60,10 @@ impl Scheduler {
         loop {
             self.propagate_changes();
             let due = self.plan_queue.take_due();
+            // A network's list follows the settled plans of all its members.
+            if due.is_empty() && self.network_handler().update_stale(turn.now) {
+                continue;
+            }
             if due.is_empty() && touched.is_empty() {
                 return;
             }
@@ -80,6 +89,7 @@ impl Scheduler {
             self.agents.take_changes(),
             self.volumes.take_changes(),
             self.ports.take_changes(),
+            self.routers.take_changes(),
         ];
         for changed in changes.into_iter().flatten() {
             changed.queue_plans(&mut self.plan_queue, &self.store, &self.ports);
@@ -111,7 +121,7 @@ impl Scheduler {
             store,
             session,
             &self.settings,
-            &self.ports,
+            (&self.ports, &self.routers),
             wait,
             turn.now,
         );
@@ -124,6 +134,7 @@ impl Scheduler {
             fit: &fit,
             store,
             ports: &self.ports,
+            routers: &self.routers,
             failures: &self.failures,
         };
         let claim_due = claimer.update(&mut self.claims, &plan, turn.now);
@@ -144,6 +155,7 @@ impl Scheduler {
             .min();
         turn.timers.set(Timer::Plan(name.clone()), wake);
         self.launch_queue.set(name, &plan);
+        self.routers.set_plan(name, &plan);
         self.ports.set_routes(name, plan.routes);
         self.volumes.index(workload);
         if workload.is_proxy() {

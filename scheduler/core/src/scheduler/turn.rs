@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use messages::v1::TaskState;
@@ -42,6 +43,8 @@ pub(crate) enum Timer {
     /// Repeats a new session's request for all tasks.
     RepeatReports,
     CheckSpread,
+    /// Asks the agent at this address about its networks, or notices that it has not answered.
+    Router(SocketAddr),
 }
 
 /// The timers that are set. Setting a timer again moves it.

@@ -24,12 +24,16 @@ impl Task {
         let containers = self.containers().iter();
         let containers = Vec::from_iter(containers.map(|it| (&it.name, it.task.parts())));
         let fetched = Vec::from_iter(self.fetch.iter().map(|it| &it.uri));
-        json!([
+        let mut parts = json!([
             [self.command, self.image(), self.user],
             [self.resources.cpus, self.resources.mem],
             [self.env, self.labels, self.files, fetched],
             [ports, self.uses, containers],
-        ])
+        ]);
+        if let Some((all, network)) = parts.as_array_mut().zip(self.private_network.as_ref()) {
+            all.push(json!(network));
+        }
+        parts
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use model::image_rules::ImageRules;
 use serde::{Deserialize, Serialize};
 
-use super::{DiskChoice, Edition, File, Pod};
+use super::{DiskChoice, Edition, File, Pod, PrivateNetwork};
 use crate::Name;
 
 /// The template of a workload's tasks.
@@ -44,6 +44,9 @@ pub struct Task {
     /// Further networks, beside a named one. Need [`Engine::Mesos`].
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub more_networks: Vec<NamedNetwork>,
+    /// Its membership in the private network of its group. The bridge is then its way out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub private_network: Option<PrivateNetwork>,
     /// Ports, in the order of `$PORT0`, `$PORT1` and so on.
     pub ports: Vec<Port>,
     /// The services whose addresses it gets in variables.

@@ -63,6 +63,7 @@ impl Spec {
         found.networks(&self.task);
         found.ports(&self.task);
         found.0.extend(self.publishing_problems());
+        found.0.extend(self.private_network_problems());
         found.volumes(&self.task);
         found.constraints("constraints", &self.task.constraints);
         match &self.kind {
@@ -226,7 +227,7 @@ impl Problems {
                 HostPort::None => {
                     let is_named = matches!(task.network, Network::Named(_));
                     let message = "may only be left out in a named network";
-                    self.require(is_named, &path("host"), message);
+                    self.require(is_named || task.is_private(port), &path("host"), message);
                 }
             }
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use model::TaskId;
 use serde::{Deserialize, Serialize};
 
-use super::{Agent, Goal, Instance, Workload};
+use super::{Agent, Goal, Instance, NetworkFault, Workload};
 use crate::placement::inner_port;
 use crate::spec::Spec;
 
@@ -18,7 +18,7 @@ pub struct FormerPort {
     pub users: BTreeSet<TaskId>,
 }
 
-/// The reason why requests to a published port may fail.
+/// The reason why requests to a published port, or in a private network, may fail.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PortFault {
     /// It can't be opened.
@@ -34,6 +34,8 @@ pub enum PortFault {
     ProxySilent(String),
     /// The proxy on this host has as many connections as it may have.
     ProxyFull(String),
+    /// The private network of its group has a fault.
+    Network(NetworkFault),
 }
 
 impl Agent {
@@ -66,11 +68,13 @@ impl Workload {
         open.filter_map(|it| Some(&self.revisions.get(&it)?.spec))
     }
 
-    /// Returns the `host:port` of an instance's port: on the agent if it is mapped, else in the container.
+    /// Returns the `host:port` of an instance's port: on the agent if it is mapped, else in the container. The
+    /// scheduler and the proxies have no way into a private network.
     pub fn address_of(&self, instance: &Instance, port: usize) -> Option<String> {
         let task = &self.spec_of(instance).task;
         Some(match *instance.ports.get(port)? {
             Some(number) => authority(instance.agent.address(), number),
+            None if task.private_network.is_some() => return None,
             None => authority(
                 instance.addresses.first()?,
                 inner_port(task, task.ports.get(port)?, None)?,

@@ -7,7 +7,7 @@ use messages::v1::TaskState;
 use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 
-use super::VolumeMove;
+use super::{NetworkSupport, VolumeMove};
 use crate::spec::Resources;
 use crate::{InstanceId, Timestamp, Version, VolumeId};
 
@@ -137,6 +137,9 @@ pub struct Agent {
     /// The IP address of its daemon, if an offer has named it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ip: Option<String>,
+    /// Whether it can have private networks. Only this leader knows, and only of the agents in the master's list.
+    #[serde(skip)]
+    pub network_support: NetworkSupport,
 }
 
 /// The state of an instance's task.

@@ -6,6 +6,7 @@ mod balance;
 mod deployment;
 mod gates;
 mod instance;
+mod network;
 mod restored;
 mod runs;
 mod uptime;
@@ -27,6 +28,8 @@ pub use balance::{Move, Rebalance};
 pub use deployment::{Action, ActionKind, Deployment, Outcome};
 pub use gates::Gates;
 pub use instance::{Agent, ContainerTask, Disk, Goal, Health, Instance, Phase};
+pub(crate) use network::Contents;
+pub use network::{GroupNetwork, NetworkFault, NetworkSupport};
 pub use restored::{Restored, UnknownVolume};
 pub(crate) use restored::{instance_of, instance_prefix};
 pub use runs::{FinishedRun, Run, RunResult, Runs};
@@ -54,6 +57,8 @@ pub struct State {
     pub workloads: OrdMap<Name, Arc<Workload>>,
     /// The groups that were created explicitly. Others exist only as prefixes of names.
     pub groups: OrdMap<Name, Group>,
+    /// The private networks, by their groups.
+    pub networks: OrdMap<Name, GroupNetwork>,
     /// The deployments in progress.
     pub deployments: OrdMap<DeploymentId, Arc<Deployment>>,
     /// The latest deployments that have ended, oldest first.

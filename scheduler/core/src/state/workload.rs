@@ -126,6 +126,8 @@ pub enum Obstacle {
     VolumesMoving(String),
     /// A singleton's task on this host has to end before the next one starts.
     Ending(String),
+    /// The agent on this host has not confirmed the latest list of the private network.
+    NetworkBehind(String),
     /// Most instances fail their health checks, so they are replaced one at a time.
     MostFailing,
     /// This task was launched after the export from which the state was restored.
@@ -232,6 +234,8 @@ pub struct Waiting {
     pub never_fits: Option<String>,
     /// Whether that reason is only a full agent with their volumes, on which a claim may make room.
     pub may_get_room: bool,
+    /// The reason why some agent can't have the private network that they need.
+    pub network_obstacle: Option<String>,
     /// The role whose offers they need.
     pub role: String,
     /// Whether they hold out for an agent that spreads the instances better.
@@ -247,6 +251,12 @@ pub enum Shortage {
     Constraint,
     /// The agent can't run such a container.
     Ability(Ability),
+    /// The agent can't have private networks, or has not said so yet.
+    Network,
+    /// The group is on other machines, and this one or one of those has no tunnel.
+    Tunnel,
+    /// The private network has no further address.
+    Address,
     /// Too few CPUs.
     Cpus,
     /// Too little memory.

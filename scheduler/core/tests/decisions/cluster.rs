@@ -2,13 +2,14 @@
 //! finishes, and any other runs until it is killed. `sick` fails its probes.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use messages::v1::master::response::get_agents;
 use messages::v1::offer::Operation;
 use messages::v1::{
-    AgentId, AgentInfo, Attribute, ExecutorInfo, Offer, OfferId, TaskId, TaskInfo, TaskState,
-    TaskStatus, task_status::Reason, value,
+    Address, AgentId, AgentInfo, Attribute, ExecutorInfo, Offer, OfferId, TaskId, TaskInfo,
+    TaskState, TaskStatus, Url, task_status::Reason, value,
 };
 use model::claims::Claims;
 use model::{Resources, Role};
@@ -19,6 +20,8 @@ use scheduler_core::request::{Answer, Change, Expect, Request};
 use scheduler_core::spec::{Command, Count, Job, Kind, Service, Spec, Task};
 use scheduler_core::state::{DeploymentId, Outcome, Workload};
 use scheduler_core::{Config, Effect, Input, Name, Scheduler, Timestamp};
+
+use crate::routers::{self, Router};
 
 /// 2026-01-01T00:00:00Z.
 pub(crate) const START: Timestamp = Timestamp(1_767_225_600_000);
@@ -63,6 +66,8 @@ pub(crate) struct Cluster {
     /// The latest lists for the proxies.
     pub(crate) routing: Routing,
     pub(crate) claims: Claims,
+    /// The agents' side of private networks. Without any, agents have no addresses.
+    pub(crate) routers: BTreeMap<SocketAddr, Router>,
     /// The agents whose offers were declined since the latest revive.
     filtered: BTreeSet<String>,
     /// The monotonic clock.
@@ -119,6 +124,7 @@ fn scheduler(records: &Records, now: Timestamp) -> Scheduler {
         role: Role::parse("apps").unwrap(),
         principal: None,
         proxy: ProxyConfig::default(),
+        network_subnet: group_network::Subnet::DEFAULT,
         launch_timeout: Duration::from_secs(300),
         refuse_secrets: None,
         groups: Default::default(),
@@ -160,6 +166,7 @@ impl Cluster {
             offers_one_agent: false,
             routing: Routing::default(),
             claims: Claims::default(),
+            routers: BTreeMap::new(),
             filtered: BTreeSet::new(),
             uptime: Duration::ZERO,
             used_ids: BTreeSet::new(),
@@ -300,6 +307,14 @@ impl Cluster {
             hostname: id.clone(),
             attributes: self.attributes(id),
             resources: free.to_proto(),
+            url: self.address(id).map(|it| Url {
+                address: Address {
+                    ip: Some(it.ip().to_string()),
+                    port: it.port().into(),
+                    hostname: None,
+                },
+                ..Url::default()
+            }),
             ..Offer::default()
         };
         let present = self
@@ -395,6 +410,10 @@ impl Cluster {
         !self.away.contains(agent) && !self.unreachable.contains(agent)
     }
 
+    fn address(&self, agent: &str) -> Option<SocketAddr> {
+        (!self.routers.is_empty()).then(|| routers::address(agent))
+    }
+
     fn attributes(&self, agent: &str) -> Vec<Attribute> {
         let zone = |zone: &String| Attribute {
             name: "zone".to_owned(),
@@ -446,6 +465,10 @@ impl Cluster {
             Effect::Answer(_, answer) => self.answer = Some(answer),
             Effect::Claim(claims) => self.claims = claims,
             Effect::Route(routing) => self.routing = routing,
+            Effect::UpdateNetworks(agent, update) => {
+                let router = self.routers.get_mut(&agent).unwrap();
+                self.inputs.extend(router.answer(agent, update));
+            }
             Effect::Accept(..) if self.loses_calls => {}
             Effect::Accept(offer, operations) => operations
                 .into_iter()
@@ -487,8 +510,10 @@ impl Cluster {
                         hostname: id.clone(),
                         id: Some(AgentId { value: id.clone() }),
                         attributes: self.attributes(id),
+                        port: self.address(id).map(|it| it.port().into()),
                         ..AgentInfo::default()
                     },
+                    pid: self.address(id).map(|it| format!("slave(1)@{it}")),
                     active: !self.away.contains(id),
                     total_resources: match self.away.contains(id) {
                         true => Vec::new(),

@@ -12,7 +12,7 @@ use crate::cluster::{Cluster, job, name, put, service};
 use crate::publishing::{serve, server};
 use crate::volumes::database;
 
-fn restore_records(cluster: &mut Cluster, export: Records) {
+pub(crate) fn restore_records(cluster: &mut Cluster, export: Records) {
     cluster.records = export;
     for write in records::restore(&records::load(&cluster.records).unwrap()) {
         write.apply_to(&mut cluster.records);

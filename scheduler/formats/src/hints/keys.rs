@@ -28,6 +28,10 @@ const SYNONYMS: &[(&str, &str)] = &[
     ("constraints", "nodeselector affinity placement"),
     ("labels", "annotations meta tags"),
     ("network", "networks networkmode"),
+    (
+        "private_network",
+        "private internal groupnetwork privatenetworks",
+    ),
     ("force_pull", "pullpolicy imagepullpolicy"),
     ("pull_secret", "imagepullsecrets"),
     (

@@ -104,6 +104,9 @@ fn keep_short_form(spec: &mut Spec, old: &Workload, is_same: impl Fn(&str) -> bo
         let mut former = old.spec().task.ports.iter();
         port.publish = (former.find(|it| it.name == port.name)).and_then(|it| it.publish);
     }
+    let network = &old.spec().task.private_network;
+    spec.task.private_network.clone_from(network);
+    spec.task.close_unpublished_ports();
     if is_same("instances") {
         new.count = before.count;
     }

@@ -235,6 +235,9 @@ pub fn queue_item(workload: &Workload, now: Timestamp) -> Option<Value> {
             Shortage::Constraint
             | Shortage::Ability(_)
             | Shortage::Proxy
+            | Shortage::Network
+            | Shortage::Tunnel
+            | Shortage::Address
             | Shortage::BrokenAgent
             | Shortage::CallSize => "UnfulfilledConstraint",
             Shortage::Cpus => "InsufficientCpus",

@@ -2,6 +2,7 @@
 
 mod doubts;
 pub(crate) mod files;
+mod private_network;
 mod service;
 mod task;
 mod write;
@@ -23,6 +24,7 @@ pub(crate) fn read(field: &Field<'_>, scope: &Scope<'_>, found: &mut Definitions
         let name = field.get(if is_service { "service" } else { "job" });
         let name = name.gives("name").name();
         let mut task = task::read(field, is_service);
+        private_network::read(field, &mut task);
         task.uses = scope.uses(name.as_ref(), field);
         task.expands_addresses = task.refers_to_addresses();
         doubts::check(field, &task, is_service);

@@ -41,6 +41,7 @@ pub(crate) fn write(name: &Name, spec: &Spec) -> Value {
     };
     let note = json!({
         "description": spec.notes.get("description"),
+        "private_network": spec.is_member().then_some(true),
         "uses": references(name, spec.uses()),
     });
     without_blanks(extended(extended(task(&spec.task), note), own))

@@ -10,6 +10,7 @@ pub(super) fn summary(fault: &PortFault) -> String {
             format!("the proxy on {host} doesn't answer, and may be out of date")
         }
         PortFault::ProxyFull(host) => format!("the proxy on {host} is full"),
+        PortFault::Network(fault) => super::network_faults::summary(fault),
     }
 }
 
@@ -29,6 +30,7 @@ pub(super) fn advice(fault: &PortFault) -> String {
         PortFault::ProxySilent(host) => format!(
             "The scheduler must reach the proxy on {host}. `mesos addresses mesos-proxy --all` lists its port."
         ),
+        PortFault::Network(fault) => super::network_faults::advice(fault),
         PortFault::ProxyFull(host) => {
             format!("Have the clients of {host} close connections, or use other agents.")
         }

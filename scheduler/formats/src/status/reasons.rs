@@ -170,7 +170,10 @@ fn obstacle(workload: &Workload, obstacle: &Obstacle) -> String {
         Obstacle::Ending(host) => {
             format!("It is a singleton, so its task on {host} must end before the next one starts.")
         }
-        Obstacle::Promotion | Obstacle::Unconfirmed | Obstacle::AgentAway(_) => {
+        Obstacle::Promotion
+        | Obstacle::Unconfirmed
+        | Obstacle::AgentAway(_)
+        | Obstacle::NetworkBehind(_) => {
             format!("It is {}.", obstacle_summary(obstacle))
         }
         _ => format!("It is held up: {}.", obstacle_summary(obstacle)),
@@ -188,6 +191,9 @@ fn launches(waiting: &Waiting, needs_offer: bool, now: Timestamp) -> Vec<String>
         let (wanted, offers) = (wanted(*shortage), waiting.offers);
         format!("It waits for {wanted}, and has declined {count} of {offers} offers for that.")
     }));
+    let obstacle = waiting.network_obstacle.iter();
+    reasons
+        .extend(obstacle.map(|it| format!("Not every agent can have its private network: {it}.")));
     if waiting.is_deferred {
         reasons.push("It waits briefly for an agent that spreads its instances better.".to_owned());
     } else if reasons.is_empty() {

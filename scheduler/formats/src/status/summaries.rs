@@ -162,6 +162,7 @@ pub(super) fn obstacle_summary(obstacle: &Obstacle) -> String {
         Obstacle::VolumeMissing(host) => format!("its volume on {host} is missing"),
         Obstacle::VolumesMoving(host) => format!("its volumes are moving to {host}"),
         Obstacle::Ending(host) => format!("waiting for its task on {host} to end"),
+        Obstacle::NetworkBehind(host) => format!("waiting for {host} to learn its addresses"),
         Obstacle::MostFailing => "most instances fail, so one is replaced at a time".to_owned(),
         Obstacle::UnknownTask(_) => "has tasks that the restored state doesn't know".to_owned(),
         Obstacle::UnknownVolume(_) => {
@@ -270,6 +271,11 @@ pub(super) fn wanted(shortage: Shortage) -> String {
     let text = match shortage {
         Shortage::Constraint => "an agent that satisfies the constraints",
         Shortage::Ability(ability) => &format!("an agent with {}", ability.description()),
+        Shortage::Network => "an agent that can have a private network",
+        Shortage::Tunnel => {
+            "the machine that its group is on, or for the packages wireguard-tools and wireguard-go on both machines"
+        }
+        Shortage::Address => "a free address in its private network",
         Shortage::Cpus => "CPUs",
         Shortage::Mem => "memory",
         Shortage::Disk => "disk space",

@@ -21,6 +21,7 @@ pub(super) fn idle(state: State) -> State {
     State {
         workloads,
         secrets,
+        networks: Default::default(),
         deployments: Default::default(),
         discarded_volumes: Default::default(),
         restored: None,

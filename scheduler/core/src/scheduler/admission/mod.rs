@@ -5,6 +5,7 @@
 
 mod definition;
 mod edits;
+mod networks;
 mod parents;
 mod publishing;
 mod service_ports;

@@ -42,12 +42,13 @@ impl Admission<'_> {
                 return Err(invalid(name, "secrets", MANAGED));
             }
             self.check_reserved_ports(name, spec)?;
-            for used in spec.uses() {
+            for used in spec.proxied_uses(name) {
                 if let Some(fault) = self.why_unusable(used, edits) {
                     return Err(invalid(name, "uses", format!("names '{used}', {fault}")));
                 }
             }
-            let needs_proxy = spec.uses().next().is_some() || spec.published().next().is_some();
+            let needs_proxy =
+                spec.proxied_uses(name).next().is_some() || spec.published().next().is_some();
             let takes_name =
                 edits.workloads.contains_key(&proxy::name()) && !is_proxy(&proxy::name());
             if needs_proxy && (proxies::is_name_taken(self.store) || takes_name) {
@@ -86,6 +87,10 @@ impl Admission<'_> {
             None => Some("which is not a service"),
             Some(spec) if spec.job().is_some() => Some("which is a job: `after` waits for a job"),
             Some(spec) if spec.task.tcp_ports().next().is_none() => Some("which has no TCP port"),
+            Some(spec) if spec.task.open_ports().next().is_none() => Some(
+                "which is in a private network and publishes no port: give both `private_network: true` in one \
+                 group, or publish its port",
+            ),
             Some(_) if protect_proxy(self.store, service).is_err() => Some("which is the proxy"),
             Some(_) => None,
         }
@@ -94,11 +99,20 @@ impl Admission<'_> {
     /// Refuses to remove a service, or its last port, while another workload uses it.
     fn check_users(&self, edits: &Edits) -> Result<(), Refusal> {
         for name in edits.workloads.keys() {
-            let uses_it = |it: &Spec| it.uses().any(|used| used == name);
+            let uses_it = |user: &Name| {
+                let spec = edits.spec(self.store, user);
+                spec.is_some_and(|it| it.proxied_uses(user).any(|used| used == name))
+            };
             let mut users = self.store.users_of(name);
             if self.why_unusable(name, edits).is_some()
-                && let Some(user) = users.find(|it| edits.spec(self.store, it).is_some_and(uses_it))
+                && let Some(user) = users.find(|it| uses_it(it))
             {
+                if edits.spec(self.store, name).is_some_and(Spec::is_member) {
+                    return Err(Refusal::Conflict(format!(
+                        "'{user}' uses '{name}' from outside its private network: take both into it in one \
+                         deployment, or publish the port"
+                    )));
+                }
                 return Err(Refusal::Conflict(format!(
                     "'{user}' uses '{name}', which must stay a service with a TCP port: \
                      first remove it from those 'uses'"

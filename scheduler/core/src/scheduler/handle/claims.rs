@@ -8,12 +8,12 @@ use std::time::Duration;
 use model::claims::{AgentSet, Claim, ClaimReport};
 use model::{AgentId, Quantities, Role, Scalar};
 
-use super::launches::check_proxy;
+use super::launches::check_reach;
 use crate::placement::{Placing, has_disks, has_fixed_ports, scalars, shortage, volume_of};
 use crate::plan::{Launch, Plan, on_volumes};
 use crate::scheduler::parts::claims::{ON_VOLUMES, WorkloadClaims};
 use crate::scheduler::parts::{
-    Agents, Failures, KnownAgent, ListState, OpenClaims, Ports, Settings, Store, Volumes,
+    Agents, Failures, KnownAgent, ListState, OpenClaims, Ports, Routers, Settings, Store, Volumes,
 };
 use crate::scheduler::situation::fit::{Fit, growth};
 use crate::spec::{HostPort, Operator, Resources, Task};
@@ -34,6 +34,7 @@ pub(crate) struct Claimer<'a> {
     pub(crate) fit: &'a Fit<'a>,
     pub(crate) store: &'a Store,
     pub(crate) ports: &'a Ports,
+    pub(crate) routers: &'a Routers,
     pub(crate) failures: &'a Failures,
 }
 
@@ -204,9 +205,10 @@ impl Claimer<'_> {
             shortage(task, &it.total).is_none()
                 && has_fixed_ports(task, &it.free)
                 && (task.disks.is_empty() || has_disks(&it.free, task))
-        }) && check_proxy(
+        }) && check_reach(
             self.store,
-            self.ports.reports(),
+            (self.ports.reports(), self.routers),
+            &self.fit.workload.name,
             &revision.spec,
             &known.agent,
         )

@@ -30,6 +30,7 @@ impl Deployer<'_> {
         let admission = self.admission();
         admission.check_proxy_changes(&changes)?;
         let edits = admission.check(changes, turn.now)?;
+        admission.check_networks(&edits)?;
         admission.check_publishing(&edits)?;
         let locks = edits.locks(self.store);
         if !force && !locks.is_empty() {

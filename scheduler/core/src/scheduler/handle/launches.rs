@@ -7,22 +7,23 @@ use messages::v1::TaskState;
 
 use super::restore;
 use crate::placement::{
-    Allotment, Room, TaskParts, Variables, task_group, task_info, variable_name,
+    Allotment, Room, TaskParts, Variables, member_variables, task_group, task_info, variable_name,
 };
 use crate::plan::Launch;
 use crate::proxy::Reports;
 use crate::scheduler::Turn;
-use crate::scheduler::parts::{Ports, Settings, Store};
+use crate::scheduler::parts::{Ports, Routers, Settings, Store};
 use crate::spec::{PodContainer, Spec, variable_prefix};
 use crate::state::{
     Agent, ContainerTask, Health, Instance, Revision, Run, Shortage, Workload, authority,
 };
-use crate::{Name, proxy};
+use crate::{Name, Timestamp, proxy};
 
 pub(crate) struct Launcher<'a> {
     pub(super) store: &'a mut Store,
     pub(super) settings: &'a Settings,
     proxies: &'a Reports,
+    routers: &'a Routers,
 }
 
 pub(super) enum Relaunch {
@@ -32,11 +33,17 @@ pub(super) enum Relaunch {
 }
 
 impl<'a> Launcher<'a> {
-    pub(crate) fn new(store: &'a mut Store, settings: &'a Settings, ports: &'a Ports) -> Self {
+    pub(crate) fn new(
+        store: &'a mut Store,
+        settings: &'a Settings,
+        ports: &'a Ports,
+        routers: &'a Routers,
+    ) -> Self {
         Self {
             store,
             settings,
             proxies: ports.reports(),
+            routers,
         }
     }
 
@@ -49,7 +56,7 @@ impl<'a> Launcher<'a> {
         room: &mut Room,
         turn: &mut Turn<'_, '_>,
     ) -> Result<(), Shortage> {
-        check_proxy(self.store, self.proxies, &revision.spec, &room.agent)?;
+        self.check_reach(name, &revision.spec, &room.agent)?;
         let allotment = room.take(&revision.spec, &BTreeMap::new(), turn.env)?;
         let mut instance = Instance::default();
         if let Launch::Run(number) = launch {
@@ -73,7 +80,7 @@ impl<'a> Launcher<'a> {
         room: &mut Room,
         turn: &mut Turn<'_, '_>,
     ) -> Result<Relaunch, Shortage> {
-        check_proxy(self.store, self.proxies, &revision.spec, &room.agent)?;
+        self.check_reach(name, &revision.spec, &room.agent)?;
         if room.grow(&revision.spec.task, &instance.volumes)? {
             return Ok(Relaunch::VolumesGrown);
         }
@@ -157,7 +164,10 @@ impl<'a> Launcher<'a> {
             revision,
             instance: &instance,
             variables: self.proxy_variables(name, &revision.spec, &instance.agent),
-            used_ports: self.store.used_ports(revision.spec.uses()).collect(),
+            used_ports: self
+                .store
+                .used_ports(revision.spec.proxied_uses(name))
+                .collect(),
             run: run.as_ref(),
             secrets: &self.store.secrets,
             group_user: self.settings.group_user(name),
@@ -169,9 +179,24 @@ impl<'a> Launcher<'a> {
         } else {
             room.launch(task_info(&parts, allotment.resources));
         }
+        if revision.spec.is_member() {
+            self.give_address(name, &instance, turn.now);
+        }
         self.store.drop_inherited_routes(&instance);
         let instance = self.store.add_task(name, instance, turn.now);
         turn.publish_task(name, instance, TaskState::TaskStaging, String::new());
+    }
+
+    fn check_reach(&self, name: &Name, spec: &Spec, agent: &Agent) -> Result<(), Shortage> {
+        check_reach(self.store, (self.proxies, self.routers), name, spec, agent)
+    }
+
+    /// Adds a task to the list of its private network. Its container waits on the agent until that list arrives.
+    fn give_address(&mut self, name: &Name, instance: &Instance, now: Timestamp) -> Option<()> {
+        let network = self.store.networks_mut().get_mut(&name.group()?)?;
+        let (machine, key) = (self.routers.check_launch(Some(network), &instance.agent)).ok()?;
+        network.add_member(&instance.task_id, machine, key, now);
+        Some(())
     }
 
     /// Counts a launch for the job's run with this number, and returns the run.
@@ -185,7 +210,10 @@ impl<'a> Launcher<'a> {
     /// Returns the variables by which a task on `agent` finds the services that it uses, and Mesos' programs.
     fn proxy_variables(&self, name: &Name, spec: &Spec, agent: &Agent) -> Variables {
         let host = self.proxies.host(agent, &spec.task.network);
-        let (mut variables, host) = (Variables::new(), &host.unwrap_or_default());
+        let (mut variables, host) = (
+            member_variables(name, spec, self.store),
+            &host.unwrap_or_default(),
+        );
         let path = self.settings.config().proxy.search_path.clone();
         if self.store.workload(name).is_some_and(Workload::is_proxy) {
             variables.extend(path.map(|path| ("PATH".to_owned(), path)));
@@ -193,7 +221,10 @@ impl<'a> Launcher<'a> {
         } else if spec.job().is_some() && spec.task.image().is_none() {
             variables.extend(path.map(|path| ("MESOS_PROGRAM_PATH".to_owned(), path)));
         }
-        for service in spec.uses().filter_map(|it| self.store.workload(it)) {
+        for service in spec
+            .proxied_uses(name)
+            .filter_map(|it| self.store.workload(it))
+        {
             let prefix = variable_prefix(&service.name);
             let mut set = |name: &str, value| variables.insert(format!("{prefix}_{name}"), value);
             set("HOST", host.to_owned());
@@ -211,15 +242,21 @@ impl<'a> Launcher<'a> {
     }
 }
 
-/// Checks that the proxy on an agent listens on all ports of the services that a definition uses.
-pub(super) fn check_proxy(
+/// Checks that an agent can put a task into its private network, and that its proxy listens on all ports of the other
+/// services that the task uses.
+pub(super) fn check_reach(
     store: &Store,
-    proxies: &Reports,
+    (proxies, routers): (&Reports, &Routers),
+    name: &Name,
     spec: &Spec,
     agent: &Agent,
 ) -> Result<(), Shortage> {
-    for name in spec.uses() {
-        let ports = &store.workload(name).ok_or(Shortage::Proxy)?.used_ports;
+    if spec.is_member() {
+        let network = name.group().and_then(|it| store.networks.get(&it));
+        routers.check_launch(network, agent)?;
+    }
+    for used in spec.proxied_uses(name) {
+        let ports = &store.workload(used).ok_or(Shortage::Proxy)?.used_ports;
         let is_reachable = proxies.host(agent, &spec.task.network).is_some();
         let is_open = |port: &u16| proxies.is_listening(agent, *port);
         if ports.is_empty() || !is_reachable || !ports.values().all(is_open) {

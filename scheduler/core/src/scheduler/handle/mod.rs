@@ -10,6 +10,7 @@ mod ends;
 mod health;
 pub(super) mod launches;
 pub(super) mod migrations;
+pub(super) mod networks;
 pub(super) mod offers;
 pub(super) mod plans;
 mod pods;
@@ -32,5 +33,6 @@ pub(super) mod volumes;
 
 pub(super) use deployments::Deployer;
 pub(super) use launches::Launcher;
+pub(super) use networks::NetworkHandler;
 pub(super) use volume_moves::VolumeMover;
 pub(super) use volumes::VolumeHandler;

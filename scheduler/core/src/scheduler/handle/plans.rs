@@ -67,6 +67,7 @@ pub(crate) fn show(store: &mut Store, fit: &Fit<'_>, plan: &Plan, now: Timestamp
         may_get_room: fit
             .replaceable_in_place(revision)
             .any(|it| fit.why_too_full(it, &revision.spec.task).is_some()),
+        network_obstacle: fit.network_obstacle(&revision.spec.task),
         role: fit.role.to_string(),
         ..before.cloned().unwrap_or_default()
     });

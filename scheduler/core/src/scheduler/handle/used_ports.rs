@@ -20,7 +20,7 @@ pub(crate) fn assign(store: &mut Store, ports: &Ports, name: &Name) {
             let mut all = service.revisions.values();
             all.any(|it| it.spec.published().any(|it| it == *number))
         };
-        for (_, key, port) in service.serving_spec().task.tcp_ports() {
+        for (_, key, port) in service.serving_spec().task.open_ports() {
             let kept = service.used_ports.get(&key).copied();
             let is_free =
                 |it: &u16| ports.is_free(*it, store) && !numbers.values().any(|held| held == it);

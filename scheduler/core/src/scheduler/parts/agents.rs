@@ -16,7 +16,7 @@ use model::{AgentId, Role, abilities};
 
 use super::{KnownAgent, Presence};
 use crate::scheduler::{Changed, ClockStep, Effect, Timer, Turn};
-use crate::state::{Agent, Instance, Obstacle};
+use crate::state::{Agent, Instance, NetworkSupport, Obstacle};
 use crate::{Timestamp, VolumeId};
 
 /// Interval at which the master is asked for its agents while that list is needed. Each agent adds
@@ -242,6 +242,9 @@ impl Agents {
                     self.changes.insert(Changed::AgentRestarted);
                 }
             }
+            if let Some(old) = before.get(&id) {
+                new.set_network_support(old.agent.network_support.clone());
+            }
             self.known.insert(id, new);
         }
         self.listed = self.requested;
@@ -259,6 +262,16 @@ impl Agents {
             None => _ = self.known.insert(id.clone(), KnownAgent::offering(agent)),
         }
         self.changes.insert(Changed::Agents);
+    }
+
+    pub(crate) fn set_network_support(&mut self, id: &AgentId, support: NetworkSupport) {
+        if self
+            .known
+            .get_mut(id)
+            .is_some_and(|it| it.set_network_support(support))
+        {
+            self.changes.insert(Changed::Agents);
+        }
     }
 
     /// Records that the master has lost an agent. Without the list, nothing else would tell.

@@ -10,7 +10,7 @@ use runtime_core::Pid;
 
 use crate::placement::{shortage, volume_of};
 use crate::spec::Task;
-use crate::state::Agent;
+use crate::state::{Agent, NetworkSupport};
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct KnownAgent {
@@ -92,6 +92,15 @@ impl KnownAgent {
             Some(missing) => attributes.insert(abilities::ATTRIBUTE.to_owned(), missing.clone()),
             None => attributes.remove(abilities::ATTRIBUTE),
         };
+    }
+
+    /// Records its answer about private networks. Returns whether that is news.
+    pub(super) fn set_network_support(&mut self, support: NetworkSupport) -> bool {
+        let is_news = self.agent.network_support != support;
+        if is_news {
+            Arc::make_mut(&mut self.agent).network_support = support;
+        }
+        is_news
     }
 
     /// Returns whether its resources are offered.

@@ -1,6 +1,6 @@
 //! The parts of the scheduler's state. Each has private fields and keeps its own invariants. None changes another.
 //!
-//! Only [`Store`] is stored. A new leader rebuilds the others from it, and from what the master and the proxies report.
+//! Only [`Store`] is stored. A new leader rebuilds the others from it, and from what the master, the agents and the proxies report.
 
 pub(super) mod agents;
 pub(super) mod claims;
@@ -9,6 +9,7 @@ mod known_agent;
 pub(super) mod launch_queue;
 mod plan_queue;
 mod ports;
+mod routers;
 pub(super) mod session;
 pub(super) mod settings;
 pub(super) mod store;
@@ -25,6 +26,7 @@ pub(crate) use known_agent::{KnownAgent, Presence};
 pub(crate) use launch_queue::{Demand, LaunchQueue};
 pub(crate) use plan_queue::PlanQueue;
 pub(crate) use ports::Ports;
+pub(crate) use routers::{Place, Routers};
 pub(crate) use session::{REPORT_TIME, Session};
 pub(crate) use settings::Settings;
 pub(crate) use store::Store;

@@ -47,6 +47,14 @@ impl PlanQueue {
         self.due.extend(self.cluster_watchers.iter().cloned());
     }
 
+    pub(crate) fn add_cluster_watchers_in(&mut self, group: &Name) {
+        // Names with the same beginning are neighbours, so the others are not visited.
+        let near = self.cluster_watchers.range::<Name, _>(group..);
+        let near = near.take_while(|it| it.as_str().starts_with(group.as_str()));
+        self.due
+            .extend(near.filter(|it| it.is_within(group)).cloned());
+    }
+
     pub(crate) fn add_dependents_of(&mut self, name: &Name) {
         let dependents = self.dependents.remove(name);
         self.due.extend(dependents.unwrap_or_default());

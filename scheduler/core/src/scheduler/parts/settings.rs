@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::time::Duration;
 
+use group_network::Subnet;
 use model::Role;
 
 use crate::Name;
@@ -22,6 +23,8 @@ pub struct Config {
     pub principal: Option<String>,
     /// The settings of the proxy.
     pub proxy: ProxyConfig,
+    /// The addresses of each private network.
+    pub network_subnet: Subnet,
     /// Time after which a task that does not run yet has failed.
     pub launch_timeout: Duration,
     /// The reason why no secrets can be stored, if there is one.

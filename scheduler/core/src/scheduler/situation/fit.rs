@@ -67,7 +67,10 @@ impl<'a> Fit<'a> {
                 let is_recent = !grows || !self.is_list_old(Duration::ZERO);
                 (
                     misfit,
-                    is_recent && agent.is_some_and(|it| it.resources.is_some()),
+                    is_recent
+                        && agent.is_some_and(|it| {
+                            it.resources.is_some() && it.agent.confirms_network(task)
+                        }),
                 )
             };
             let misfit = misfit.or_else(|| self.why_outgrows_quota(old, task));
@@ -131,8 +134,23 @@ impl<'a> Fit<'a> {
                 let cause = self.unknown_attribute(task).unwrap_or_default();
                 format!("no agent satisfies the constraints{cause}")
             }
+            Some(Shortage::Network) => {
+                let cause = self.network_obstacle(task).unwrap_or_default();
+                format!("no suitable agent can have a private network: {cause}")
+            }
             Some(shortage) => format!("no suitable agent has {}", lacking(task, shortage)),
         })
+    }
+
+    /// Returns why some agent that suits a task's constraints takes no member of a private network.
+    pub(crate) fn network_obstacle(&self, task: &Task) -> Option<String> {
+        task.private_network.as_ref()?;
+        let constraints = Constraints::of(task);
+        let mut suitable = self
+            .agents
+            .all()
+            .filter(|it| !constraints.rule_out(&it.agent));
+        suitable.find_map(|it| it.agent.network_obstacle(task))
     }
 
     /// Returns a further clause if a constraint needs an attribute that no agent has.
@@ -198,6 +216,7 @@ impl<'a> Fit<'a> {
         self.agents.all_active().any(|known| {
             let mut resources = known.resources.iter();
             constraints.allow(&known.agent)
+                && known.agent.confirms_network(task)
                 && resources.any(|it| shortage(task, &it.total.allocatable_to(role)).is_none())
         })
     }
@@ -224,6 +243,8 @@ impl<'a> Fit<'a> {
             "is deactivated".to_owned()
         } else if self.agents.lacks_volumes_of(instance) {
             format!("does not offer them to the role '{}'", self.role)
+        } else if let Some(obstacle) = known.agent.network_obstacle(task) {
+            format!("can't have a private network: {obstacle}")
         } else {
             let ability = known.agent.missing_ability(task).map(Shortage::Ability);
             format!(
@@ -288,6 +309,7 @@ pub(crate) fn lacking(task: &Task, shortage: Shortage) -> String {
     let needs = task.total_resources();
     match shortage {
         Shortage::Ability(ability) => ability.description().to_owned(),
+        Shortage::Network => "private networks".to_owned(),
         Shortage::Constraint => "the properties that the constraints ask for".to_owned(),
         Shortage::Cpus => format!("{} CPUs", needs.cpus),
         Shortage::Mem => format!("{} MB of memory", needs.mem),

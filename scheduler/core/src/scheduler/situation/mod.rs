@@ -4,7 +4,7 @@ pub(super) mod fit;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::parts::{Agents, ListState, Ports, Presence, Session, Settings, Store};
+use super::parts::{Agents, ListState, Ports, Presence, Routers, Session, Settings, Store};
 use crate::placement::Constraints;
 use crate::plan::{PortFacts, Situation, Unknown, Wait};
 use crate::spec::Service;
@@ -18,7 +18,7 @@ pub(super) fn gather<'a>(
     store: &'a Store,
     session: &Session,
     settings: &'a Settings,
-    ports: &'a Ports,
+    (ports, routers): (&'a Ports, &'a Routers),
     wait: Option<Wait>,
     now: Timestamp,
 ) -> Situation<'a> {
@@ -32,6 +32,7 @@ pub(super) fn gather<'a>(
         .filter(|it| it.phase == Phase::Idle);
     let obstacles = idle.filter_map(|it| Some((&it.id, agents.volume_obstacle(it)?)));
     let used = store.used_ports(store.used_by(name));
+    let group = workload.is_member().then(|| name.group()).flatten();
     Situation {
         wait: wait.or_else(|| new_used_service(store, workload).map(Wait::For)),
         agents: count_agents(agents, workload),
@@ -46,6 +47,7 @@ pub(super) fn gather<'a>(
             owners: ports.owners(),
             used: used.map(|it| it.number).collect(),
         },
+        network: group.and_then(|it| routers.facts(&it, store.networks.get(&it)?)),
         launch_timeout: settings.config().launch_timeout,
         resumed: session.resumed(),
         uptime: session.is_subscribed().then_some(&store.uptime),

@@ -22,7 +22,8 @@ use crate::request::Refusal;
 use crate::scheduler::clock::shift_workload;
 use crate::scheduler::{Changed, ClockStep};
 use crate::state::{
-    Deployment, DiscardedVolume, Group, Outcome, Restored, Secret, State, Uptime, Waiting, Workload,
+    Deployment, DiscardedVolume, Group, GroupNetwork, Outcome, Restored, Secret, State, Uptime,
+    Waiting, Workload,
 };
 use crate::{DeploymentId, Name, Timestamp, Version, VolumeId, records};
 
@@ -220,6 +221,19 @@ impl Store {
 
     pub(crate) fn secrets_mut(&mut self) -> &mut OrdMap<Name, Secret> {
         &mut self.state.secrets
+    }
+
+    /// Returns the networks for a change that no plan reads before [`Self::put_network`].
+    pub(crate) fn networks_mut(&mut self) -> &mut OrdMap<Name, GroupNetwork> {
+        &mut self.state.networks
+    }
+
+    pub(crate) fn put_network(&mut self, group: &Name, network: GroupNetwork) {
+        let before = self.networks.get(group);
+        if before != Some(&network) {
+            self.changes.insert(Changed::Routers(group.clone()));
+            self.state.networks.insert(group.clone(), network);
+        }
     }
 
     pub(crate) fn discarded_mut(&mut self) -> &mut OrdMap<VolumeId, DiscardedVolume> {

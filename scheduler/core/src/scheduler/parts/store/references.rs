@@ -7,13 +7,12 @@ use imbl::OrdMap;
 use crate::request::UsedPort;
 use crate::scheduler::Changed;
 use crate::scheduler::parts::{Store, set_member};
-use crate::spec::Spec;
 use crate::state::{Stage, Workload};
 use crate::{Name, Version};
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct References {
-    /// The services that each workload uses, in any version that runs or may be launched.
+    /// The services that each workload uses through the proxy, in any version that runs or may be launched.
     used: BTreeMap<Name, BTreeSet<Name>>,
     /// The workloads that use each service.
     users: BTreeMap<Name, BTreeSet<Name>>,
@@ -55,6 +54,12 @@ impl Store {
                 number: *number,
             })
         })
+    }
+
+    /// Iterates over the members of a group's private network.
+    pub(crate) fn members_of(&self, group: &Name) -> impl Iterator<Item = &Workload> {
+        let all = within(&self.state.workloads, group, group).map(|(_, it)| &**it);
+        all.filter(move |it| it.is_member() && it.name.group().as_ref() == Some(group))
     }
 
     /// Iterates over the jobs that have this one as a parent.
@@ -139,10 +144,9 @@ impl Store {
 }
 
 fn used_services(workload: &Workload) -> BTreeSet<Name> {
-    let defined = [workload.spec(), workload.serving_spec()].into_iter();
-    let running = workload.tasks().map(|it| workload.spec_of(it));
-    let specs = defined.filter(|_| !workload.is_removed).chain(running);
-    specs.flat_map(Spec::uses).cloned().collect()
+    let specs = workload.live_specs();
+    let used = specs.flat_map(|it| it.proxied_uses(&workload.name));
+    used.cloned().collect()
 }
 
 /// Iterates over the entries at or below `group`, from `first` on.

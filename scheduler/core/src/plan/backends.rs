@@ -1,0 +1,109 @@
+//! The instances that get the new connections to a workload's names in its private network.
+
+use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
+
+use group_network::{HostName, List};
+use model::TaskId;
+
+use crate::Timestamp;
+use crate::state::{GroupNetwork, Instance, NetworkFault, Obstacle, Workload};
+
+/// The facts about a private network that the plan of a member depends on.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct NetworkFacts<'a> {
+    pub(crate) network: &'a GroupNetwork,
+    /// The agents on which members may connect to others.
+    pub(crate) routers: Vec<RouterFacts<'a>>,
+    pub(crate) fault: Option<&'a NetworkFault>,
+    /// The last time at which a silent agent answered again, or left the network.
+    pub(crate) recovered: Timestamp,
+}
+
+/// An agent in a private network.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct RouterFacts<'a> {
+    pub(crate) host: &'a str,
+    /// Whether it has told this leader its lists. Until then, it may have any.
+    pub(crate) is_read: bool,
+    /// The list that it has confirmed.
+    pub(crate) list: Option<&'a List>,
+    pub(crate) is_silent: bool,
+}
+
+/// The instances behind a workload's names while its plan is made.
+#[derive(Default)]
+pub(super) struct Backends<'a> {
+    facts: Option<NetworkFacts<'a>>,
+    name: Option<HostName>,
+    tasks: BTreeSet<TaskId>,
+    /// The addresses of those that the plan does not stop.
+    staying: BTreeSet<Ipv4Addr>,
+}
+
+impl<'a> Backends<'a> {
+    pub(super) fn new(
+        workload: &Workload,
+        receivers: &[&Instance],
+        facts: Option<NetworkFacts<'a>>,
+    ) -> Self {
+        let all = receivers.iter();
+        let members = all.filter(|it| workload.spec_of(it).is_member());
+        let address = |it: &&Instance| facts.as_ref()?.network.address_of(it);
+        Self {
+            name: workload.name.host_name().ok(),
+            tasks: members.clone().map(|it| it.task_id.clone()).collect(),
+            staying: members.filter_map(address).collect(),
+            facts,
+        }
+    }
+
+    pub(super) fn facts(&self) -> Option<&NetworkFacts<'a>> {
+        self.facts.as_ref()
+    }
+
+    /// Returns the reason why an instance must stay: it is the last address that some agent knows, and that agent may
+    /// still learn another one.
+    pub(super) fn holds(&self, instance: &Instance) -> Option<Obstacle> {
+        let facts = self.facts()?;
+        let own = facts.network.address_of(instance)?;
+        let is_other = |it: &Ipv4Addr| *it != own && self.staying.contains(it);
+        let has_others = self.staying.iter().any(is_other);
+        let needs_it = |router: &&RouterFacts<'_>| {
+            !router.is_read
+                || self.known_to(router).is_some_and(|known| {
+                    (has_others || router.is_silent)
+                        && known.contains(&own)
+                        && !known.iter().any(is_other)
+                })
+        };
+        facts.routers.iter().find(needs_it).map(behind)
+    }
+
+    /// Records that the plan stops an instance.
+    pub(super) fn release(&mut self, instance: &Instance) {
+        if let Some(own) = self.facts().and_then(|it| it.network.address_of(instance)) {
+            self.staying.remove(&own);
+        }
+    }
+
+    /// Returns an agent that answers, and on which the name doesn't lead to an instance yet.
+    pub(super) fn unserved(&self) -> Option<Obstacle> {
+        let facts = self.facts().filter(|_| !self.staying.is_empty())?;
+        let serves = |it| (self.known_to(it)).is_some_and(|it| !it.is_disjoint(&self.staying));
+        let mut awaited = facts.routers.iter().filter(|it| !it.is_silent);
+        awaited.find(|it| !serves(it)).map(behind)
+    }
+
+    pub(super) fn take_tasks(&mut self) -> BTreeSet<TaskId> {
+        std::mem::take(&mut self.tasks)
+    }
+
+    fn known_to(&self, router: &RouterFacts<'a>) -> Option<&'a BTreeSet<Ipv4Addr>> {
+        Some(&router.list?.services.get(self.name.as_ref()?)?.instances)
+    }
+}
+
+fn behind(router: &RouterFacts<'_>) -> Obstacle {
+    Obstacle::NetworkBehind(router.host.to_owned())
+}

@@ -1,0 +1,87 @@
+//! The checks of private networks in a user's request.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use group_network::MAX_SERVICES;
+use group_network::probe::TUNNEL_PORTS;
+
+use super::{Admission, Edits, invalid};
+use crate::Name;
+use crate::request::Refusal;
+use crate::spec::Spec;
+
+const KEY: &str = "private_network";
+
+impl Admission<'_> {
+    /// Refuses edits after which a name in a private network could not work.
+    pub(crate) fn check_networks(&self, edits: &Edits) -> Result<(), Refusal> {
+        let mut groups = BTreeMap::<Name, BTreeSet<&Name>>::new();
+        for name in edits.workloads.keys() {
+            if edits.spec(self.store, name).is_some_and(Spec::is_member) {
+                groups.entry(network_of(name)?).or_default().insert(name);
+            } else if let Some(group) = name.group().filter(|it| self.has_network(it)) {
+                groups.entry(group).or_default();
+            }
+        }
+        let new = groups.keys().filter(|it| !self.has_network(it)).count();
+        if self.store.networks.len() + new > TUNNEL_PORTS.len() {
+            return Err(Refusal::Limit(format!(
+                "a scheduler holds at most {} private networks",
+                TUNNEL_PORTS.len()
+            )));
+        }
+        groups.into_iter().try_for_each(|(group, mut members)| {
+            members.extend(self.store.members_of(&group).map(|it| &it.name));
+            self.check_members(&group, &members, edits)
+        })
+    }
+
+    fn has_network(&self, group: &Name) -> bool {
+        self.store.networks.contains_key(group)
+    }
+
+    /// Checks that each name has one owner, and that members use only members.
+    fn check_members(
+        &self,
+        group: &Name,
+        members: &BTreeSet<&Name>,
+        edits: &Edits,
+    ) -> Result<(), Refusal> {
+        let spec = |name: &Name| edits.spec(self.store, name).filter(|it| it.is_member());
+        let is_service = |name: &Name| spec(name).is_some_and(|it| it.service().is_some());
+        let is_edited = |name: &Name| edits.workloads.contains_key(name);
+        let mut owners = BTreeMap::new();
+        for (&name, own) in members.iter().filter_map(|it| Some((it, spec(it)?))) {
+            for host in own.host_names(name) {
+                if let Some(other) = owners.insert(host.clone(), name).filter(|it| *it != name) {
+                    let message = format!("gives it the name '{host}', which '{other}' has");
+                    return Err(invalid(name, KEY, message));
+                }
+            }
+            let mut by_name = own.uses().filter(|it| own.reaches_by_name(name, it));
+            if let Some(used) =
+                by_name.find(|it| !is_service(it) && (is_edited(name) || is_edited(it)))
+            {
+                return Err(Refusal::Conflict(format!(
+                    "'{name}' uses '{used}', which must be a service with `{KEY}: true`, too: change both in one \
+                     deployment, or remove it from those 'uses'"
+                )));
+            }
+        }
+        if owners.len() > MAX_SERVICES {
+            return Err(Refusal::Limit(format!(
+                "the network of '{group}' can have at most {MAX_SERVICES} names"
+            )));
+        }
+        Ok(())
+    }
+}
+
+/// Returns the group whose network a workload would join, if both have names that a network can have.
+fn network_of(name: &Name) -> Result<Name, Refusal> {
+    let no_group = || invalid(name, KEY, format!("needs a group: call it 'GROUP/{name}'"));
+    let group = name.group().ok_or_else(no_group)?;
+    let checked = name.host_name().and_then(|_| group.network_name());
+    checked.map_err(|error| invalid(name, "name", error.to_string()))?;
+    Ok(group)
+}

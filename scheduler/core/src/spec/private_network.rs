@@ -1,0 +1,131 @@
+//! The part of a definition that puts its tasks into the private network of their group.
+
+use group_network::{GroupName, HostName, ValueError};
+use serde::{Deserialize, Serialize};
+
+use super::{Engine, HostPort, Network, Port, PortRef, Probe, Problem, Spec, Task};
+use crate::Name;
+
+/// The advice for a check that would have to reach a private port from outside.
+const OUT_OF_REACH: &str = "runs on the scheduler, which reaches only the published ports of a private network: \
+                            publish the port, or use one `health` check, which runs inside";
+
+/// A workload's membership in the network of the group directly above it. Its last name is its host name there.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PrivateNetwork {
+    /// Further host names.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub aliases: Vec<HostName>,
+}
+
+impl Name {
+    /// Returns the group directly above it: `team/shop` for `team/shop/db`.
+    pub fn group(&self) -> Option<Self> {
+        self.groups().last()
+    }
+
+    /// Returns its name in its group's network: `db` for `team/shop/db`.
+    pub(crate) fn host_name(&self) -> Result<HostName, ValueError> {
+        let last = self.as_str().rsplit('/').next().unwrap_or_default();
+        last.parse()
+    }
+
+    /// Returns the name by which agents know the network of this group.
+    pub(crate) fn network_name(&self) -> Result<GroupName, ValueError> {
+        self.as_str().parse()
+    }
+}
+
+impl Task {
+    /// Takes the agent's port from each port that is neither published nor has a fixed one, if the task is in a
+    /// private network.
+    pub fn close_unpublished_ports(&mut self) {
+        let is_member = self.private_network.is_some();
+        for port in self.ports.iter_mut().filter(|_| is_member) {
+            if port.host == HostPort::Any && port.publish.is_none() {
+                port.host = HostPort::None;
+            }
+        }
+    }
+
+    /// Returns whether only the members of its private network can reach one of its ports.
+    pub(crate) fn is_private(&self, port: &Port) -> bool {
+        self.private_network.is_some() && port.host == HostPort::None
+    }
+
+    /// Iterates over those [TCP ports](Self::tcp_ports) that a proxy can reach.
+    pub(crate) fn open_ports(&self) -> impl Iterator<Item = (usize, String, &Port)> {
+        self.tcp_ports().filter(|it| !self.is_private(it.2))
+    }
+}
+
+impl Spec {
+    /// Returns whether its tasks are in the private network of their group.
+    pub fn is_member(&self) -> bool {
+        self.task.private_network.is_some()
+    }
+
+    /// Returns the host names of the workload `own` in its private network.
+    pub(crate) fn host_names(&self, own: &Name) -> Vec<HostName> {
+        let Some(network) = &self.task.private_network else {
+            return Vec::new();
+        };
+        let aliases = network.aliases.iter().cloned();
+        own.host_name().into_iter().chain(aliases).collect()
+    }
+
+    /// Returns whether the workload `own` reaches a service by its host name, and needs no proxy for it.
+    pub(crate) fn reaches_by_name(&self, own: &Name, used: &Name) -> bool {
+        self.is_member() && own.group() == used.group()
+    }
+
+    /// Iterates over the services that the workload `own` uses through the proxy.
+    pub(crate) fn proxied_uses<'a>(&'a self, own: &'a Name) -> impl Iterator<Item = &'a Name> {
+        self.uses().filter(|it| !self.reaches_by_name(own, it))
+    }
+
+    pub(super) fn private_network_problems(&self) -> Vec<Problem> {
+        let (task, mut problems) = (&self.task, Vec::new());
+        if !self.is_member() {
+            return problems;
+        }
+        if task.engine() != Engine::Mesos || task.pod.is_some() {
+            let message = "needs the Mesos containerizer, and a service that is no pod";
+            problems.push(Problem::new("private_network", message));
+        }
+        if task.network != Network::Bridge {
+            let message = "can't be combined with another 'network' than the bridge";
+            problems.push(Problem::new("private_network", message));
+        }
+        for (index, port) in task.ports.iter().enumerate() {
+            if port.container == 0 {
+                let message = "needs a number in a private network, such as {container: 8080}. \
+                               Each instance has an address of its own there, so any number will do";
+                problems.push(Problem::new(format!("ports/{index}"), message));
+            }
+        }
+        let Some(service) = self.service() else {
+            return problems;
+        };
+        let is_closed = |port: PortRef| match port {
+            PortRef::Index(index) => task.ports.get(index).is_some_and(|it| task.is_private(it)),
+            PortRef::Number(_) => true,
+        };
+        for (index, check) in service.health_checks.iter().enumerate() {
+            if let Probe::Http { port, .. } | Probe::Tcp(port) = check.probe
+                && service.agent_check() != Some(index)
+                && is_closed(port)
+            {
+                problems.push(Problem::new(format!("health_checks/{index}"), OUT_OF_REACH));
+            }
+        }
+        for (index, check) in service.readiness_checks.iter().enumerate() {
+            if is_closed(check.port) {
+                let path = format!("readiness_checks/{index}");
+                problems.push(Problem::new(path, OUT_OF_REACH));
+            }
+        }
+        problems
+    }
+}
