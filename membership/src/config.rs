@@ -138,6 +138,9 @@ pub fn recommended(machine: &Machine) -> Vec<File> {
             ],
         );
     }
+    if let Some(subnet) = machine.subnet.filter(|_| machine.is_server()) {
+        files.push(flag("scheduler", "network_subnet", &subnet.to_string()));
+    }
     if machine.is_server() && machine.has(defaults::SCHEDULER_PORT) {
         files.push(flag("scheduler", "port", &SCHEDULER_PORT.to_string()));
     }

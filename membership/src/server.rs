@@ -245,6 +245,7 @@ impl Membership {
             authority: cluster.authority.certificate.clone(),
             time: context.wall_time().as_secs(),
             defaults: cluster.roster.defaults.clone(),
+            subnet: cluster.subnet,
         }));
     }
 

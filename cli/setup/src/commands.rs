@@ -10,6 +10,7 @@ mod install;
 mod join;
 mod leave;
 mod login;
+mod networks;
 mod origin;
 mod ports;
 mod relay;

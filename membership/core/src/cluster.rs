@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use group_network::Subnet;
 use model::certificate_role::CertificateRole;
 use model::host_secret::hash;
 use serde::{Deserialize, Serialize};
@@ -25,6 +26,9 @@ pub struct Cluster {
     pub authority: Authority,
     /// The machines, logins and teams.
     pub roster: Roster,
+    /// The subnet of private networks, if `mesos init` was given one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subnet: Option<Subnet>,
     /// The highest revision that this server has reserved for a change, its own or another server's.
     #[serde(default)]
     pub(crate) promised: u64,
@@ -40,6 +44,7 @@ impl Cluster {
             version: roster.format(),
             authority,
             roster,
+            subnet: None,
             promised: 0,
             is_catching_up: false,
         }

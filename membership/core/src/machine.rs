@@ -2,6 +2,7 @@
 
 use std::net::Ipv4Addr;
 
+use group_network::Subnet;
 use model::certificate_role::CertificateRole;
 use serde::{Deserialize, Serialize};
 
@@ -40,6 +41,9 @@ pub struct Machine {
     /// The name that its operator has given it, in place of its host name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
+    /// The subnet of private networks, if `mesos init` was given one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subnet: Option<Subnet>,
 }
 
 impl Machine {
@@ -72,6 +76,7 @@ impl Machine {
             zookeeper: None,
             defaults,
             name: None,
+            subnet: None,
         };
         Ok((machine, member))
     }

@@ -39,6 +39,9 @@ pub struct ServerInfo {
     /// The cluster's defaults. Earlier releases send none.
     #[serde(default)]
     pub defaults: Adopted,
+    /// The subnet of private networks, if `mesos init` was given one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subnet: Option<group_network::Subnet>,
 }
 
 /// A request to a server.

@@ -95,7 +95,9 @@ impl Cluster {
             entry.value = Some(Login { secret, member });
             entry.time = now.as_millis().try_into()?;
         }
-        Ok(Self::new(Authority::new(Vec::new())?, roster))
+        let mut copy = Self::new(Authority::new(Vec::new())?, roster);
+        copy.subnet = self.subnet;
+        Ok(copy)
     }
 }
 

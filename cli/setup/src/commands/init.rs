@@ -5,10 +5,11 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
 use clap::Args;
+use group_network::Subnet;
 
 use super::install::{self, Options};
 use super::restore::{self, LEAVE_SERVER, Restore, is_same_set};
-use super::say;
+use super::{networks, say};
 use crate::api::Servers;
 use crate::authority::{Authority, DAY, Member};
 use crate::cluster::Cluster;
@@ -33,6 +34,9 @@ pub struct Init {
     /// Further host names or public addresses under which browsers reach the servers, comma-separated.
     #[arg(long, value_delimiter = ',', value_parser = parse_name)]
     names: Vec<String>,
+    /// The addresses of the groups' private networks. No machine may have a route into it. By default 10.232.0.0/16.
+    #[arg(long, conflicts_with = "restore")]
+    subnet: Option<Subnet>,
     /// Brings a cluster back from a file of `mesos backup`, or a folder of exports. It may get other --servers.
     #[arg(long, value_name = "BACKUP", conflicts_with = "names")]
     restore: Option<PathBuf>,
@@ -116,6 +120,9 @@ impl Init {
         } else {
             self.servers.clone()
         };
+        if let Some(collision) = self.subnet.and_then(networks::collision) {
+            return Err(format!("{collision} Choose another --subnet.").into());
+        }
         let mut cluster = Cluster::new(
             Authority::new(self.names.clone())?,
             Roster {
@@ -123,6 +130,7 @@ impl Init {
                 ..Roster::new(servers.clone(), now())
             },
         );
+        cluster.subnet = self.subnet;
         let (machine, member) = first_server(&cluster, servers, &self.options)?;
         let change = (cluster.roster).with_machine(machine.address, Some(member), now());
         cluster.merge(change);
@@ -145,6 +153,15 @@ impl Init {
                 "{belongs}, with other --names. `mesos authority add-name` adds a name."
             )
             .into());
+        }
+        if self
+            .subnet
+            .is_some_and(|it| it != cluster.subnet.unwrap_or(Subnet::DEFAULT))
+        {
+            let advice = networks::CHANGE_SUBNET;
+            return Err(
+                format!("{belongs}, with another --subnet. For a new one, {advice}.").into(),
+            );
         }
         machine.servers = cluster.roster.servers().to_vec();
         if self.servers.is_empty() || is_same_set(&self.servers, &machine.servers) {
@@ -253,8 +270,10 @@ pub(super) fn first_server(
         cluster.authority.certificate.clone(),
         cluster.roster.defaults.clone(),
     )?;
+    machine.subnet = cluster.subnet;
     options.equip(&mut machine)?;
     checks::nothing_foreign(&machine)?;
     checks::ports(&machine, &Service::of(&machine))?;
+    networks::warn_of_collision(&machine);
     Ok((machine, member))
 }

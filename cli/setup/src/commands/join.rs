@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 
 use super::install::{self, Options};
 use super::origin::{self, Origin};
-use super::{follow, ports, read_token, restore, say};
+use super::{follow, networks, ports, read_token, restore, say};
 use crate::api::{CallError, Servers};
 use crate::cluster::Cluster;
 use crate::config::WORK_DIR;
@@ -235,6 +235,7 @@ impl Join {
             );
         }
         self.check_origin(former).await?;
+        machine.subnet = info.subnet;
         machine.name = former.and_then(|it| it.name.clone());
         machine.runs_agent = !machine.is_server() || former.is_none_or(|it| it.runs_agent);
         self.options.equip(&mut machine)?;
@@ -254,6 +255,8 @@ impl Join {
                 list(closed)
             ));
         }
+        networks::warn_of_collision(&machine);
+        networks::warn_of_closed_tunnels(&machine, &findings.answering).await;
         Ok(Checked::New(machine.into(), member.key, servers))
     }
 

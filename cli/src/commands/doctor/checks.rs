@@ -140,9 +140,11 @@ fn schedulers(facts: &Facts) -> Vec<Finding> {
 fn services(facts: &Facts) -> Vec<Finding> {
     let (mut down, mut short, mut crowded, mut count) = (Vec::new(), Vec::new(), Vec::new(), 0);
     let (mut closed, mut crashing) = (Vec::new(), Vec::new());
+    let mut cut_off = Vec::new();
     let (mut starved, mut uneven) = (Vec::new(), Vec::new());
     for status in &facts.survey.workloads {
         starved.extend(status.is_starved.then(|| (status, status.summary.clone())));
+        cut_off.extend(status.network_fault.clone().map(|fault| (status, fault)));
         let Some(it) = status.availability else {
             continue;
         };
@@ -182,6 +184,7 @@ fn services(facts: &Facts) -> Vec<Finding> {
     let why = "`mesos why NAME` explains it.";
     report(Level::Fail, "No instance is available", &down, why);
     report(Level::Fail, "A published port may not work", &closed, why);
+    report(Level::Fail, "A private network may not work", &cut_off, why);
     report(Level::Warn, "Instances keep ending", &crashing, why);
     report(Level::Warn, "Short of instances", &short, why);
     report(Level::Warn, "Waiting for room", &starved, why);

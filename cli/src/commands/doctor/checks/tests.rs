@@ -189,6 +189,17 @@ fn a_closed_port_is_a_fault_and_proxies_on_one_host_are_none() {
 }
 
 #[test]
+fn a_blocked_tunnel_is_a_fault_also_for_a_job() {
+    let status = json!({"name": "shop/backup", "network_fault": "no UDP port 61001"});
+    let mut facts = cluster(vec![agent(json!({}))]);
+    facts.survey.workloads = vec![serde_json::from_value(status).unwrap()];
+    assert_eq!(
+        faults(&facts),
+        "Fail A private network may not work: shop/backup (no UDP port 61001)"
+    );
+}
+
+#[test]
 fn a_crash_loop_is_named_even_while_its_instance_runs() {
     let one = json!({"wanted": 1, "available": 1, "hosts": 1});
     let status = json!({"name": "web", "availability": one, "crashes": 3});
