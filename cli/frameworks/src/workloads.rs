@@ -112,6 +112,7 @@ impl Workloads {
             launch_timeout: Duration::MAX,
             refuse_secrets: None,
             groups: Default::default(),
+            network_subnet: group_network::Subnet::DEFAULT,
         };
         let mut workloads = Self {
             scheduler: Scheduler::new(config, state, Timestamp(0)),
