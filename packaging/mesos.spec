@@ -8,7 +8,7 @@ Release: %{revision}
 Summary: Cluster manager that speaks the protocols of Apache Mesos
 License: Apache-2.0
 Requires: bash, glibc >= %{glibc}, systemd
-Recommends: /usr/bin/curl, /usr/bin/pkill, containernetworking-plugins, iptables, (docker-ce-cli or docker-cli)
+Recommends: /usr/bin/curl, /usr/bin/pkill, containernetworking-plugins, iptables, iproute, nftables, wireguard-tools, wireguard-go, (docker-ce-cli or docker-cli)
 Suggests: zookeeper, bsdtar, containernetworking-plugins, iptables
 
 %description

@@ -195,6 +195,8 @@ pub async fn start(
     if matches!(node.world(), World::Real) {
         let uploads = crate::upload_downloads::start(&containers, Arc::clone(&published), &node)?;
         ports.containerizer.use_uploads(uploads);
+        let probe_port = containers.isolators.networks.probe_port;
+        crate::group_networks::start(&ports.containerizer, probe_port, &node)?;
     }
     let files = FileRoots::new(authorization).with_sandboxes(ports.disk.stored_sandboxes());
     if let Some(log) = logging::file() {

@@ -15,6 +15,7 @@ mod domain_socket;
 mod effects;
 mod executor_tokens;
 mod flags;
+mod group_networks;
 mod launch_trace;
 mod leader;
 mod login;

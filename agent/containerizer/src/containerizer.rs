@@ -9,6 +9,7 @@ use std::process::ExitStatus;
 use std::sync::Arc;
 use std::time::Duration;
 
+use group_network::{Report, Update};
 use messages::v1;
 use model::Role;
 use model::ids::ContainerId;
@@ -134,6 +135,12 @@ pub trait Containerizer: Send + Sync + fmt::Debug {
         NetworkLoad::default()
     }
 
+    /// Puts a scheduler's lists of groups' networks into effect. Returns `None` if this containerizer has no networks,
+    /// or the agent is about to end.
+    fn update_networks(&self, _update: Update) -> Answer<Option<Report>> {
+        Box::pin(async { None })
+    }
+
     /// Returns the keeper of images, if this containerizer has one.
     fn provisioner(&self) -> Option<&Provisioner> {
         None
@@ -153,10 +160,25 @@ pub trait UploadSource: Send + Sync + fmt::Debug {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct NetworkLoad {
+    /// The networks of groups.
+    pub groups: GroupLoad,
     /// CNI plugins that run.
     pub plugins_active: usize,
     /// Ended containers that have failed to leave their networks, and still try.
     pub containers_stuck: usize,
+}
+
+/// The current numbers of the networks of groups.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct GroupLoad {
+    /// Networks of which the agent has a list.
+    pub lists: usize,
+    /// Networks in which the agent has containers.
+    pub routers: usize,
+    /// Networks whose list is not in effect.
+    pub failed: usize,
+    /// Machines that a tunnel doesn't reach, counted for each network.
+    pub silent_peers: usize,
 }
 
 /// Measurements by container.

@@ -342,6 +342,11 @@ impl Containerizer for DockerContainerizer {
             let text = "containers of Docker can't be nested, or contain nested ones".to_owned();
             return Box::pin(async { Err(LaunchError::Unsupported(text)) });
         }
+        if wants_docker && info.is_some_and(group_network::is_requested) {
+            let text =
+                "containers of Docker can't join a group's network; use the containerizer mesos";
+            return Box::pin(async { Err(LaunchError::Unsupported(text.to_owned())) });
+        }
         match wants_docker {
             true => self.mesos.launch_as(Kind::BesideDocker, config, None),
             false => self.mesos.launch(config),
@@ -493,6 +498,13 @@ impl Containerizer for DockerContainerizer {
 
     fn network_load(&self) -> NetworkLoad {
         self.mesos.network_load()
+    }
+
+    fn update_networks(
+        &self,
+        update: group_network::Update,
+    ) -> Answer<Option<group_network::Report>> {
+        self.mesos.update_networks(update)
     }
 
     fn use_uploads(&self, source: Box<dyn UploadSource>) {

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::sync::Arc;
 
+use group_network::{Report, Update};
 use images::Lease;
 use launch::{LaunchInfo, Namespaces, Volume};
 use messages::v1::{ContainerStatus, DeviceAccess, LinuxInfo, ResourceStatistics};
@@ -102,6 +103,11 @@ pub(crate) trait Isolator: Send + Sync + fmt::Debug {
     /// Returns the numbers for the agent's metrics, if this isolator provides networks. Must not block.
     fn network_load(&self) -> Option<NetworkLoad> {
         None
+    }
+
+    /// Puts a scheduler's lists of groups' networks into effect, if this isolator provides networks. Must not block.
+    fn update_networks(&self, _update: Update) -> Answer<Option<Report>> {
+        Box::pin(async { None })
     }
 
     /// Takes over a container of an earlier agent, which may have used another launcher or other isolators.

@@ -41,9 +41,9 @@ mod walk;
 pub use cgroups::CgroupError;
 pub use command::{CommandError, DEFAULT_PATH};
 pub use containerizer::{
-    Answer, ContainerConfig, Containerizer, Counters, DestroyError, LaunchError, Launched,
-    Limitation, LimitedResource, NetworkLoad, RecoverError, Termination, UploadSource, UsageError,
-    Usages,
+    Answer, ContainerConfig, Containerizer, Counters, DestroyError, GroupLoad, LaunchError,
+    Launched, Limitation, LimitedResource, NetworkLoad, RecoverError, Termination, UploadSource,
+    UsageError, Usages,
 };
 pub use docker::{DockerContainerizer, DockerOptions};
 pub use fetch::FetchError;

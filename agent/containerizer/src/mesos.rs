@@ -18,6 +18,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use group_network::{Report, Update};
 use messages::v1;
 use model::ids::ContainerId;
 use model::sandbox::SHARED_UPLOADS;
@@ -425,6 +426,13 @@ impl Containerizer for MesosContainerizer {
         isolators
             .find_map(Isolator::network_load)
             .unwrap_or_default()
+    }
+
+    fn update_networks(&self, update: Update) -> Answer<Option<Report>> {
+        match self.shared.isolators.networks() {
+            Some(isolator) => isolator.update_networks(update),
+            None => Box::pin(ready(None)),
+        }
     }
 
     fn use_uploads(&self, source: Box<dyn UploadSource>) {

@@ -176,6 +176,26 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "Containers whose copy of an image, or changes to it, could not be removed.",
     ),
     Description::gauge(
+        "containerizer/mesos/group_networks/lists",
+        "agent_group_network_lists",
+        "Networks of groups whose lists the agent has. At 1,000, it refuses further ones.",
+    ),
+    Description::gauge(
+        "containerizer/mesos/group_networks/routers",
+        "agent_group_network_routers",
+        "Networks of groups in which the agent has containers.",
+    ),
+    Description::gauge(
+        "containerizer/mesos/group_networks/failed",
+        "agent_group_networks_failed",
+        "Networks of groups whose latest list is not in effect.",
+    ),
+    Description::gauge(
+        "containerizer/mesos/group_networks/silent_peers",
+        "agent_group_network_silent_peers",
+        "Machines that a group's tunnel doesn't reach, counted for each group.",
+    ),
+    Description::gauge(
         "containerizer/mesos/cni/plugins_active",
         "agent_cni_plugins_active",
         "CNI plugins that run. At 32, further calls wait.",

@@ -28,6 +28,10 @@ pub(crate) const FLAGS: &[Flag] = &[
         "Colon-separated directories with CNI plugins.",
     )
     .default("/opt/cni/bin:/usr/lib/cni:/usr/libexec/cni"),
+    Flag::integer(
+        "network_probe_port",
+        "UDP port on which the agent answers tests of whether tunnels can reach it.",
+    ),
 ];
 
 /// Returns the settings of the isolator `network/cni`.
@@ -42,5 +46,6 @@ pub(super) fn read(flags: &Flags) -> Result<NetworkOptions, OptionError> {
         plugin_timeout: flags.get("network_cni_plugin_timeout")?,
         metrics: flags.get("network_cni_metrics")?,
         dns: docker::dns::read_for_cni(flags)?,
+        probe_port: flags.get("network_probe_port")?,
     })
 }

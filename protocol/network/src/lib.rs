@@ -13,7 +13,7 @@ pub mod probe;
 mod update;
 mod values;
 
-use messages::v1::{Label, Labels, NetworkInfo};
+use messages::v1::{ContainerInfo, Label, Labels, NetworkInfo};
 
 pub use list::{List, ListError, MAX_MACHINES, MAX_MEMBERS, MAX_SERVICES, Machine, Service};
 pub use update::{GroupReport, Obstacle, Report, Update};
@@ -45,6 +45,14 @@ pub fn request(group: &GroupName) -> NetworkInfo {
         }),
         ..NetworkInfo::default()
     }
+}
+
+/// Returns whether a container asks for a group's network.
+pub fn is_requested(container: &ContainerInfo) -> bool {
+    container
+        .network_infos
+        .iter()
+        .any(|it| it.name() == NETWORK)
 }
 
 /// Returns the group that a [`request`] names, or `None` if `info` is for another network.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{HostName, PublicKey, Subnet};
 
-/// Maximum number of services in a network.
+/// Maximum number of names in a network.
 pub const MAX_SERVICES: usize = 1000;
 /// Maximum number of containers in a network.
 pub const MAX_MEMBERS: usize = 10_000;
@@ -22,14 +22,14 @@ pub struct List {
     pub subnet: Subnet,
     /// The UDP port of the group's tunnel, on all its machines. No other group has it.
     pub port: u16,
-    /// The services by their names.
+    /// The services by their names. One with several names has equal entries.
     pub services: BTreeMap<HostName, Service>,
     /// The machines that have members, by their addresses. Agents with one address are one machine.
     pub machines: BTreeMap<IpAddr, Machine>,
 }
 
 /// A service in its network.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Service {
     /// The address behind its name, for its whole life.
     pub address: Ipv4Addr,
@@ -86,9 +86,10 @@ impl List {
     ///
     /// Returns the first fault.
     pub fn check(&self) -> Result<(), ListError> {
-        let instances = || self.services.values().flat_map(|it| &it.instances);
+        let services: BTreeSet<_> = self.services.values().collect();
+        let instances = || services.iter().flat_map(|it| &it.instances);
         for (count, limit, noun) in [
-            (self.services.len(), MAX_SERVICES, "services"),
+            (self.services.len(), MAX_SERVICES, "names"),
             (self.machines.len(), MAX_MACHINES, "machines"),
             (self.members().count(), MAX_MEMBERS, "containers"),
             (instances().count(), MAX_MEMBERS, "instances"),
@@ -101,10 +102,7 @@ impl List {
             return Err(ListError::NoPort);
         }
         let mut assigned = BTreeSet::new();
-        for address in self
-            .members()
-            .chain(self.services.values().map(|it| it.address))
-        {
+        for address in self.members().chain(services.iter().map(|it| it.address)) {
             if !self.subnet.assignable().contains(&address) {
                 return Err(ListError::Outside(address, self.subnet));
             }

@@ -51,7 +51,7 @@ pub struct GroupReport {
     /// The stored list, if the update has asked for it.
     pub list: Option<List>,
     /// The reason why the latest list is not in effect, in words for users. Unless the list is invalid or beyond a
-    /// limit, the agent tries again at each update.
+    /// limit, the agent tries again by itself.
     pub failure: Option<String>,
     /// The machines with which the tunnel has had no handshake: for 15 seconds at first, later for 3 minutes.
     pub silent: BTreeSet<IpAddr>,

@@ -3,12 +3,15 @@
 //! A container that names networks gets a network namespace, which the plugins connect before its first process
 //! starts. Its folder below `--work_dir` keeps the namespace alive, and has its `/etc` files and the steps to undo
 //! (`attachments.rs`). The folder is removed last, so a later agent gives back whatever an earlier one has left.
+//!
+//! One name stands for the private network of the task's group, which needs no plugin (`group.rs`).
 
 mod attachments;
 mod config;
 mod conntrack;
 mod default_bridge;
 mod files;
+mod group;
 mod namespace;
 mod netlink;
 mod plugin;
@@ -24,6 +27,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use futures_util::future::join;
+use group_network::{Report, Update};
 use messages::v1::network_info::{IpAddress, Protocol};
 use messages::v1::{ContainerStatus, NetworkInfo, ResourceStatistics};
 use model::ids::ContainerId;
@@ -34,11 +39,12 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::IsolatorOptions;
 use crate::blocking;
 use crate::container::{Container, Kind};
-use crate::containerizer::NetworkLoad;
+use crate::containerizer::{Answer, NetworkLoad};
 use crate::isolator::{Additions, Isolator, IsolatorError, IsolatorFuture, NewContainer};
 use crate::process_table::Entry;
 use attachments::Attachments;
 use config::Network;
+use group::{Groups, Member};
 use plugin::Plugins;
 use result::Addressing;
 
@@ -74,6 +80,8 @@ pub struct NetworkOptions {
     pub metrics: bool,
     /// The part `mesos` of `--default_container_dns`, by the names of networks. `None` stands for all others.
     pub dns: BTreeMap<Option<String>, NetworkDns>,
+    /// `--network_probe_port`: the UDP port on which the agent answers tests of the way between machines.
+    pub probe_port: Option<u16>,
 }
 
 #[derive(Debug, Clone)]
@@ -82,6 +90,7 @@ pub(super) struct Cni(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     options: NetworkOptions,
+    groups: Arc<Groups>,
     root: PathBuf,
     /// The folder with the configuration of the default bridge, if the agent has one.
     default_dir: Option<PathBuf>,
@@ -106,7 +115,10 @@ type Left = oneshot::Receiver<Result<(), IsolatorError>>;
 impl Cni {
     pub(super) fn new(options: &IsolatorOptions) -> Self {
         let networks = &options.networks;
+        let has_bridge = options.isolation.serves_images || networks.config_dir.is_some();
+        let groups = Groups::new(&options.work_dir, networks.plugin_timeout, has_bridge);
         Self(Arc::new(Shared {
+            groups: Arc::new(groups),
             root: options.work_dir.join(ROOT),
             default_dir: options
                 .isolation
@@ -131,18 +143,37 @@ impl Cni {
         let hostname = info.map(|it| it.hostname()).filter(|it| !it.is_empty());
         let hostname = hostname.unwrap_or(id.leaf());
         files::check_hostname(hostname)?;
-        let networks = self.0.find(&requests)?;
-        let results = self.attach(id, networks).await?;
+        let (of_group, named): (Vec<_>, Vec<_>) = requests
+            .iter()
+            .cloned()
+            .partition(|it| it.name() == group_network::NETWORK);
+        let networks = self.0.find(&named)?;
+        let (groups, folder) = (&self.0.groups, self.0.folder(id));
+        let member = groups
+            .admit(new.config, &requests, hostname, &folder)
+            .await?;
+        let results = self.attach(id, networks, member.clone()).await?;
 
-        let joined: Vec<_> = requests.iter().zip(&results).collect();
-        let statuses = joined.iter().map(|(request, it)| status(request, it));
+        let in_group = Addressing {
+            addresses: member.iter().map(|it| it.address.into()).collect(),
+            ..Addressing::default()
+        };
+        let joined: Vec<_> = named.iter().zip(&results).collect();
+        let all = joined
+            .iter()
+            .copied()
+            .chain(of_group.iter().zip([&in_group]));
+        let statuses = all.map(|(request, it)| status(request, it));
         let statuses = statuses.collect::<Result<Vec<_>, _>>()?;
         new.container.store_state(NAME, &statuses)?;
-        let addresses = results.iter().flat_map(|it| &it.addresses);
+        let addresses = [&in_group]
+            .into_iter()
+            .chain(&results)
+            .flat_map(|it| &it.addresses);
         let address = addresses.copied().min_by_key(IpAddr::is_ipv6);
         let dns = joined.iter().map(|(it, result)| self.0.dns(it, result));
-        let folder = self.0.folder(id);
         files::write(&folder, hostname, address, &dns.collect::<Vec<_>>())?;
+        member.iter().try_for_each(|it| groups.give_names(it))?;
         // The agent's address doesn't exist in the container.
         let mut environment = vec![("LIBPROCESS_IP".to_owned(), "0.0.0.0".to_owned())];
         environment.extend(address.map(|it| ("MESOS_CONTAINER_IP".to_owned(), it.to_string())));
@@ -161,6 +192,7 @@ impl Cni {
         &self,
         id: &ContainerId,
         networks: Vec<Network>,
+        member: Option<Member>,
     ) -> Result<Vec<Addressing>, IsolatorError> {
         let (shared, id) = (Arc::clone(&self.0), id.clone());
         let folder = shared.folder(&id);
@@ -182,7 +214,10 @@ impl Cni {
                 default_bridge::admit_mapped_ports(&shared.plugins, &folder).await;
             }
             let mut attachments = Attachments::new(id, folder, &shared.options.plugin_dirs);
-            attachments.add(&shared.plugins, networks).await
+            // At the same time, so that the group adds little to the start.
+            let adding = attachments.add(&shared.plugins, networks);
+            let (added, joined) = join(adding, shared.groups.join(member.as_ref())).await;
+            joined.and(added)
         });
         let stopping = || invalid("the agent is stopping");
         attaching.await.ok_or_else(stopping)?
@@ -216,8 +251,9 @@ impl Cni {
 }
 
 impl Isolator for Cni {
-    /// Only warns, because a network's own daemon often writes its configuration after the agent has started.
+    /// Reads the stored lists of groups. Otherwise it only warns, because a network's own daemon often writes its configuration after the agent has started.
     fn check_settings(&self) -> Result<(), IsolatorError> {
+        self.0.groups.restore(&self.0.root)?;
         if let Some(folder) = &self.0.options.config_dir {
             config::log_all(folder, &self.0.options.plugin_dirs);
         }
@@ -246,8 +282,14 @@ impl Isolator for Cni {
         }
     }
 
+    fn update_networks(&self, update: Update) -> Answer<Option<Report>> {
+        let groups = Arc::clone(&self.0.groups);
+        blocking::spawn(async move { groups.update(update).await })
+    }
+
     fn network_load(&self) -> Option<NetworkLoad> {
         Some(NetworkLoad {
+            groups: self.0.groups.load(),
             plugins_active: self.0.plugins.active(),
             containers_stuck: self.0.retrying(),
         })
@@ -264,6 +306,7 @@ impl Isolator for Cni {
 
     fn cleanup_orphans<'a>(&'a self, running: &'a BTreeSet<ContainerId>) -> IsolatorFuture<'a> {
         Box::pin(async {
+            self.0.groups.keep_repairing();
             let entries = match fs::read_dir(&self.0.root) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
                 entries => entries.map_err(failed("read", &self.0.root))?,
@@ -357,9 +400,11 @@ impl Shared {
         while Instant::now() < deadline && namespace::is_sending(&folder) {
             sleep(DELIVERY_POLL_INTERVAL).await;
         }
+        let left = self.groups.leave(&folder).await;
         if let Some(mut attachments) = Attachments::read(&folder, &self.options.plugin_dirs)? {
             attachments.delete(&self.plugins).await?;
         }
+        left?;
         namespace::remove(&folder)?;
         match fs::remove_dir_all(&folder) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

@@ -121,6 +121,11 @@ impl Isolators {
         self.used.iter().find(|(used, _)| *used == name).map(unbox)
     }
 
+    /// Returns the isolator that provides networks.
+    pub(crate) fn networks(&self) -> Option<&dyn Isolator> {
+        self.get(cni::NAME)
+    }
+
     /// Returns whether containers with an image have only the rights that Docker gives them.
     pub(crate) fn confine_images(&self) -> bool {
         self.get(confinement::NAME).is_some()

@@ -25,6 +25,7 @@ const PROGRAMS: &[Program] = &[
     ("mesos-local", cli::local::main),
     ("mesos-master", master::main),
     ("mesos-proxy", scheduler::proxy::main),
+    ("mesos-resolver", resolver::main),
     ("mesos-run", frameworks::run_main),
     ("mesos-scheduler", scheduler::server::main),
     ("mesos-services", frameworks::services_main),

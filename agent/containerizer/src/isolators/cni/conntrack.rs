@@ -18,18 +18,35 @@ const DELETE: u16 = SUBSYSTEM | 2;
 const IPV4: [u8; 4] = [libc::AF_INET as u8, 0, 0, 0];
 
 const CTA_TUPLE_ORIG: u16 = 1;
+const CTA_TUPLE_REPLY: u16 = 2;
 const CTA_TUPLE_IP: u16 = 1;
 const CTA_TUPLE_PROTO: u16 = 2;
+const CTA_IP_V4_SRC: u16 = 1;
 const CTA_IP_V4_DST: u16 = 2;
 const CTA_PROTO_NUM: u16 = 1;
 const CTA_PROTO_DST_PORT: u16 = 3;
 
+/// A flow of UDP over IPv4.
+#[derive(Debug)]
+pub(super) struct UdpFlow {
+    /// The address and port to which the client sends.
+    pub(super) destination: Ipv4Addr,
+    port: u16,
+    /// The address to which the rules have translated that.
+    pub(super) receiver: Ipv4Addr,
+}
+
 /// Removes the flows of UDP over IPv4 to these ports of this machine. Blocks.
 pub(super) fn forget_udp(ports: &[u16]) -> io::Result<()> {
+    forget_udp_if(|flow| ports.contains(&flow.port) && is_local(flow.destination))
+}
+
+/// Removes flows in the namespace of this thread. Blocks.
+pub(super) fn forget_udp_if(is_stale: impl Fn(&UdpFlow) -> bool) -> io::Result<()> {
     let mut kernel = Netlink::open(SockProtocol::NetlinkNetFilter)?;
     let mut flows = Vec::new();
     kernel.list(GET, &IPV4, |flow| {
-        if udp_destination(flow).is_some_and(|(ip, port)| ports.contains(&port) && is_local(ip)) {
+        if udp_flow(flow).is_some_and(|it| is_stale(&it)) {
             flows.push(flow.to_vec());
         }
     })?;
@@ -43,14 +60,22 @@ pub(super) fn forget_udp(ports: &[u16]) -> io::Result<()> {
     Ok(())
 }
 
-/// Returns the address to which the client of a flow sends, if that flow is UDP.
-fn udp_destination(flow: &[u8]) -> Option<(Ipv4Addr, u16)> {
-    let tuple = attribute(flow.get(IPV4.len()..)?, CTA_TUPLE_ORIG)?;
+/// Reads the kernel's description of a flow. Returns `None` if it is not UDP.
+fn udp_flow(flow: &[u8]) -> Option<UdpFlow> {
+    let attributes = flow.get(IPV4.len()..)?;
+    let tuple = attribute(attributes, CTA_TUPLE_ORIG)?;
     let protocol = attribute(tuple, CTA_TUPLE_PROTO)?;
     let is_udp = attribute(protocol, CTA_PROTO_NUM)? == [libc::IPPROTO_UDP as u8];
-    let ip = attribute(attribute(tuple, CTA_TUPLE_IP)?, CTA_IP_V4_DST)?.first_chunk::<4>()?;
+    let address = |tuple, kind| {
+        let bytes = attribute(attribute(tuple, CTA_TUPLE_IP)?, kind)?;
+        bytes.first_chunk::<4>().copied().map(Ipv4Addr::from)
+    };
     let port = attribute(protocol, CTA_PROTO_DST_PORT)?.first_chunk()?;
-    is_udp.then_some((Ipv4Addr::from(*ip), u16::from_be_bytes(*port)))
+    is_udp.then_some(UdpFlow {
+        destination: address(tuple, CTA_IP_V4_DST)?,
+        port: u16::from_be_bytes(*port),
+        receiver: address(attribute(attributes, CTA_TUPLE_REPLY)?, CTA_IP_V4_SRC)?,
+    })
 }
 
 /// Returns whether this machine has an address. Flows to the same port of other machines must stay.

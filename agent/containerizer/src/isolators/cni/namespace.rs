@@ -63,16 +63,28 @@ fn start_loopback() -> io::Result<()> {
     Netlink::open(SockProtocol::NetlinkRoute)?.change(libc::RTM_NEWLINK, &request)
 }
 
+/// Does some work in the namespace, on a thread of its own. The sockets that it opens stay there. Blocks.
+pub(super) fn enter<T: Send>(
+    folder: &Path,
+    work: impl FnOnce() -> io::Result<T> + Send,
+) -> io::Result<T> {
+    thread::scope(|scope| {
+        let working = thread::Builder::new().spawn_scoped(scope, || {
+            setns(File::open(path(folder))?, CloneFlags::CLONE_NEWNET)?;
+            work()
+        });
+        working?.join().unwrap_or(Err(io::ErrorKind::Other.into()))
+    })
+}
+
 /// Returns whether the kernel still has to deliver data for a closed TCP connection. Blocks.
 pub(super) fn is_sending(folder: &Path) -> bool {
-    let path = path(folder);
-    let reading = thread::Builder::new().spawn(move || {
-        setns(File::open(path).ok()?, CloneFlags::CLONE_NEWNET).ok()?;
+    let reading = enter(folder, || {
         let read = |name| fs::read_to_string(format!("/proc/thread-self/net/{name}"));
         let mut tables = ["tcp", "tcp6"].into_iter().flat_map(read);
-        Some(tables.any(|table| table.lines().any(has_undelivered_data)))
+        Ok(tables.any(|table| table.lines().any(has_undelivered_data)))
     });
-    reading.is_ok_and(|it| matches!(it.join(), Ok(Some(true))))
+    reading.unwrap_or(false)
 }
 
 /// Reads a row of `/proc/net/tcp`.
