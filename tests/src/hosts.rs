@@ -73,6 +73,11 @@ impl Host {
         command
     }
 
+    /// Returns the file of its network namespace.
+    pub fn namespace_file(&self) -> PathBuf {
+        Path::new("/run/netns").join(&self.namespace)
+    }
+
     /// Drops all packets that arrive from `others`. Packets to them still leave.
     pub fn ignore(&self, others: &[&Self]) {
         self.drop_packets("cut", others);

@@ -8,6 +8,7 @@ pub mod cni;
 pub mod docker;
 pub mod encryption;
 pub mod gated;
+pub mod groups;
 pub mod guide;
 pub mod ha_cluster;
 pub mod hosts;

@@ -8,6 +8,7 @@ mod closed;
 mod cluster_busy;
 mod failover;
 mod failover_mttr;
+mod group_network;
 mod heal;
 mod image_start;
 mod mem_master;
@@ -163,6 +164,12 @@ pub const CASES: &[Case] = &[
         about: "requests per second through a published port, beside HAProxy",
         has_reference: false,
         run: proxy_forward::run,
+    },
+    Case {
+        name: "group.network",
+        about: "traffic and starts in a group's network, beside a plain bridge and bare WireGuard. Needs root",
+        has_reference: false,
+        run: group_network::run,
     },
     Case {
         name: "state.read",

@@ -1,6 +1,7 @@
 //! Tasks in named networks, with Debian's CNI plugins.
 
 mod faults;
+mod groups;
 mod plugins;
 mod pods;
 

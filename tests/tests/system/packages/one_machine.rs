@@ -63,6 +63,7 @@ fn the_guide_works_on_a_clean_machine() {
 }
 
 /// Machines in namespaces have the cgroups of the host, which may be version 1. So this boots a kernel of its own.
+/// That kernel also has WireGuard, so this program runs its test of the tunnel there.
 #[test]
 fn a_task_outlives_an_upgrade_under_cgroups_2() {
     if !is_prepared() {
@@ -81,12 +82,25 @@ fn a_task_outlives_an_upgrade_under_cgroups_2() {
         task_goes_on
         systemctl kill --signal SIGUSR1 mesos-agent
         wait_until '! kill -0 $task'
+        systemctl stop mesos-membership mesos-scheduler mesos-master
+        busybox depmod
+        TEST_PARTS='root containers' /usr/bin/deps/system a_tunnel_joins_two_machines | grep '1 passed'
+        [ -e /sys/module/wireguard ]
         touch done",
         tests::page::PRELUDE
     );
     fs::write(system.path().join("root/script"), script).unwrap();
+    // It looks for the programs in the folder above its own.
+    let tests = system.path().join("usr/bin/deps");
+    fs::create_dir(&tests).unwrap();
+    fs::copy(std::env::current_exe().unwrap(), tests.join("system")).unwrap();
     // The emulated processor would take minutes to unpack the package.
     let boot = r#"dpkg --root="$folder" --install target/packages/*.deb
+        strip "$folder"/usr/bin/deps/system
+        for name in master agent; do ln -s mesos "$folder"/usr/bin/mesos-$name; done
+        cp -r target/linux/lib/modules "$folder"/usr/lib
+        cp /bin/busybox "$folder"/usr/bin
+        ln -sf /usr/bin/busybox "$folder"/usr/sbin/modprobe
         mkdir "$folder"/root/{files,results}
         tests/tests/system/packages/boot "$folder" target/linux "$folder"/root/{script,files,results}"#;
     let console = run(boot, system.path());
