@@ -87,6 +87,13 @@ impl Children {
         Ok((pid, receiver))
     }
 
+    /// Returns the receiver of the exit status of a child that this process has had from its start.
+    pub(crate) fn adopt(&self, pid: u32) -> oneshot::Receiver<Exit> {
+        let (sender, receiver) = oneshot::channel();
+        self.waiting().insert(pid, sender);
+        receiver
+    }
+
     /// Waits until a condition holds. It is tested whenever children have ended.
     pub(crate) async fn wait_until(&self, condition: impl Fn() -> bool) {
         // This can't fail, since `self` has the sender.

@@ -12,6 +12,7 @@ mod children;
 pub mod command;
 pub mod core;
 pub mod exit;
+mod first_process;
 mod folder;
 pub mod group;
 pub mod machine;

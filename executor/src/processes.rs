@@ -15,6 +15,7 @@ use crate::check::{Finding, Probe, ProbeResult, Target};
 use crate::children::Children;
 use crate::command::{Command, Setting, Variables};
 use crate::exit::Exit;
+use crate::first_process::{self, FirstProcess};
 use crate::folder::SharedSandbox;
 use crate::machine::{KillSignal, Machine, Pending, Running, Started};
 use crate::output::Output;
@@ -35,6 +36,8 @@ pub struct Processes {
     shell: Arc<OnceCell<Option<Shell>>>,
     /// The signal that asks the task's first process to end. Without one, all its processes get SIGTERM.
     stop_signal: Option<Signal>,
+    /// Set if the task becomes process 1 of a nested PID namespace. All its processes then end with that one.
+    first_process: Option<Arc<FirstProcess>>,
     task: Arc<TaskProcesses>,
 }
 
@@ -79,6 +82,7 @@ impl Processes {
             shared: shared.map(Arc::new),
             shell: Arc::default(),
             stop_signal: None,
+            first_process: None,
             task: Arc::default(),
         })
     }
@@ -88,6 +92,14 @@ impl Processes {
     pub(crate) fn with_stop_signal(self, stop_signal: Option<Signal>) -> Self {
         Self {
             stop_signal,
+            ..self
+        }
+    }
+
+    /// Lets a process that waits already become the task, in place of a new child.
+    pub(crate) fn with_first_process(self, first_process: Option<FirstProcess>) -> Self {
+        Self {
+            first_process: first_process.map(Arc::new),
             ..self
         }
     }
@@ -125,6 +137,12 @@ impl Processes {
         &self,
         command: &Command,
     ) -> Result<(u32, oneshot::Receiver<Exit>), String> {
+        if let Some(first) = &self.first_process {
+            let exit = self.children.adopt(first_process::PID);
+            let started = first.start(command, self.output());
+            started.map_err(|error| not_launched(command, &error))?;
+            return Ok((first_process::PID, exit));
+        }
         if self.shared.is_some()
             && let Some(direct) = shell::executed(command)
             && let Ok(started) = self.spawn(&direct, &command.variables, Purpose::Task)
@@ -176,7 +194,26 @@ impl Processes {
             starting.stdout(stdout.writer()?).stderr(stderr.writer()?);
             self.children.spawn(&mut starting)
         });
-        started.map_err(|error| format!("Failed to launch '{}': {error}", command.program))
+        started.map_err(|error| not_launched(command, &error))
+    }
+
+    /// Passes the signals that the executor has caught on to the task's first process, for as long as that runs.
+    fn forward(&self, forwarding: signals::Forwarding, leader: u32) {
+        if self.first_process.is_some() {
+            forwarding.pass_on(move |signal| signals::send_to_id(leader, signal));
+        } else if let Some(leader) = process_tree::process(leader) {
+            forwarding.pass_on(move |signal| signals::send(leader, signal));
+        }
+    }
+
+    /// Signals a task that is process 1. Its ID is never reused, since no process can start in an ended namespace.
+    fn signal_first_process(&self, signal: KillSignal) {
+        let signal = match signal {
+            KillSignal::Terminate if self.task.terminated.set(()).is_err() => return,
+            KillSignal::Terminate => self.stop_signal.unwrap_or(Signal::TERM),
+            KillSignal::Kill => Signal::KILL,
+        };
+        signals::send_to_id(first_process::PID, signal);
     }
 
     /// Asks the task's processes to end, unless they were asked before. Returns their number.
@@ -221,19 +258,28 @@ impl Processes {
             self.spawn(&command, &command.variables, Purpose::Check),
             probe.timeout,
         );
+        let sees_processes = self.first_process.is_none();
         Box::pin(async move {
             let (pid, exit) = started?;
             match timeout(time, exit).await {
                 Ok(Ok(exit)) => Finding::of_exit(exit),
                 Ok(_) => Err("the exit status of the command is unknown".to_owned()),
                 Err(_) => {
-                    let members = |all: &[Process]| process_tree::of_group(pid, all);
-                    signals::kill_all(members).map_err(|it| it.to_string())?;
+                    if sees_processes {
+                        let members = |all: &[Process]| process_tree::of_group(pid, all);
+                        signals::kill_all(members).map_err(|it| it.to_string())?;
+                    } else {
+                        signals::kill_group(pid);
+                    }
                     Err("the command took too long".to_owned())
                 }
             }
         })
     }
+}
+
+fn not_launched(command: &Command, error: &io::Error) -> String {
+    format!("Failed to launch '{}': {error}", command.program)
 }
 
 /// Selects the task's processes among all of this machine. An executor has one task at a time.
@@ -273,7 +319,7 @@ impl Machine for Processes {
             let forwarding = is_init.then(signals::Forwarding::listen);
             let (pid, exit) = processes.spawn_task(command).await?;
             if let Some(forwarding) = forwarding {
-                forwarding.pass_on_to(pid);
+                processes.forward(forwarding, pid);
             }
             // Each machine starts one task.
             let _ = processes.task.leader.set(pid);
@@ -292,6 +338,9 @@ impl Machine for Processes {
         let Some(&leader) = self.task.leader.get() else {
             return;
         };
+        if self.first_process.is_some() {
+            return self.signal_first_process(signal);
+        }
         let signalled = match signal {
             KillSignal::Terminate => self.terminate(leader),
             KillSignal::Kill => {

@@ -23,6 +23,7 @@ use tracing::{Level, error};
 
 use crate::actor::{Setup, TaskExecutor};
 use crate::command::{Setting, Variables};
+use crate::first_process::{self, FirstProcess};
 use crate::folder::SharedSandbox;
 use crate::machine::Machine;
 use crate::nested::NestedContainer;
@@ -65,6 +66,12 @@ pub const PROGRAM: Program = Program {
             "Number of the signal that asks the task's first process to end. By default,\n\
              all its processes get SIGTERM.",
         ),
+        Flag::bool(
+            "first_process",
+            "Send the task's command to the process at standard input, which waits as\n\
+             process 1 of the container.",
+        )
+        .default("false"),
         Flag::json(
             "task_command",
             "A `CommandInfo` to run in place of the task's own command.",
@@ -147,6 +154,13 @@ pub type Read<M> = fn(&Flags, &ExecutorEnvironment, Variables, &Node) -> Result<
 
 /// Runs `mesos-executor` and returns its exit status.
 pub fn main() -> u8 {
+    if env::args_os()
+        .nth(1)
+        .is_some_and(|it| it == first_process::ARGUMENT)
+    {
+        first_process::become_task();
+        return FAILURE;
+    }
     start(&PROGRAM, |flags, environment, variables, _| {
         let shared = is_shared(flags).then(SharedSandbox::open);
         let shared = shared.transpose().map_err(Failure::Sandbox)?;
@@ -160,7 +174,11 @@ pub fn main() -> u8 {
             .get("stop_signal")
             .map_err(|error| Failure::Flag(error, PROGRAM.name))?;
         let signal = number.map(|it| signals::from_number(it).ok_or(Failure::Signal(it)));
-        let processes = processes.with_stop_signal(signal.transpose()?);
+        let is_first = flags.get("first_process").unwrap_or(false);
+        let first = is_first.then(FirstProcess::connect).transpose();
+        let processes = processes
+            .with_stop_signal(signal.transpose()?)
+            .with_first_process(first.map_err(Failure::Machine)?);
         Ok(Setup {
             create: Box::new(move || processes.for_new_task()),
             // A task with Docker's rules has the same time in both containerizers.

@@ -55,15 +55,12 @@ impl Forwarding {
         )
     }
 
-    /// Sends each signal since [`listen`](Self::listen) to a child, for as long as that runs.
-    pub(crate) fn pass_on_to(self, child: u32) {
-        let Some(child) = process_tree::process(child) else {
-            return;
-        };
+    /// Calls `send` for each signal since [`listen`](Self::listen).
+    pub(crate) fn pass_on(self, send: impl Fn(Signal) + Copy + Send + 'static) {
         for (signal, mut caught) in self.0 {
             tokio::spawn(async move {
                 while caught.recv().await.is_some() {
-                    send(child, signal);
+                    send(signal);
                 }
             });
         }
@@ -127,6 +124,18 @@ pub(crate) fn send(target: Process, signal: Signal) {
         Ok(()) | Err(Errno::SRCH) => {}
         Err(_) => drop(kill_process(pid, signal)),
     }
+}
+
+/// Signals a process without looking at `/proc`. Its ID must be one that no other process can get.
+pub(crate) fn send_to_id(number: u32, signal: Signal) {
+    // It may have ended.
+    let _ = pid(number).map(|it| kill_process(it, signal));
+}
+
+/// Sends SIGKILL to the process group of a child, without looking at `/proc`.
+pub(crate) fn kill_group(leader: u32) {
+    // It may have ended.
+    let _ = pid(leader).map(|it| kill_process_group(it, Signal::KILL));
 }
 
 fn pid(number: u32) -> Option<Pid> {

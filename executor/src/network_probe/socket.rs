@@ -35,14 +35,19 @@ impl Network {
     /// inside the network.
     pub(super) async fn connect(
         self,
-        addresses: impl FnOnce() -> io::Result<Vec<SocketAddr>> + Send + 'static,
+        addresses: impl FnOnce() -> io::Result<Vec<SocketAddr>> + Clone + Send + 'static,
     ) -> io::Result<(tokio::net::TcpStream, SocketAddr)> {
-        let (sender, receiver) = oneshot::channel();
+        let ((sender, receiver), list) = (oneshot::channel(), addresses.clone());
         // A thread can enter another network without its process. The socket stays in that network.
-        thread::Builder::new().spawn(move || {
+        let started = thread::Builder::new().spawn(move || {
             let entered = self.pid.map_or(Ok(()), enter_network);
-            let _ = sender.send(entered.and_then(|()| self.connect_to_first(addresses()?)));
-        })?;
+            let _ = sender.send(entered.and_then(|()| self.connect_to_first(list()?)));
+        });
+        // The executor of a task that is process 1 can start no thread.
+        if started.is_err() && self.pid.is_none() {
+            return connect_without_thread(addresses()?).await;
+        }
+        started?;
         let failed = |_| io::Error::other("the probe has failed");
         let (stream, peer) = receiver.await.map_err(failed)??;
         stream.set_nonblocking(true)?;
@@ -58,14 +63,32 @@ impl Network {
             }
             match TcpStream::connect_timeout(&peer, left) {
                 Ok(stream) => return Ok((stream, peer)),
-                Err(error) => {
-                    let words = format!("cannot connect to {peer}: {error}");
-                    refusal.get_or_insert_with(|| io::Error::other(words));
-                }
+                Err(error) => _ = refusal.get_or_insert((peer, error)),
             }
         }
-        Err(refusal.unwrap_or_else(|| io::Error::other("the host has no address")))
+        Err(not_connected(refusal))
     }
+}
+
+async fn connect_without_thread(
+    addresses: Vec<SocketAddr>,
+) -> io::Result<(tokio::net::TcpStream, SocketAddr)> {
+    let mut refusal = None;
+    for peer in addresses {
+        match tokio::net::TcpStream::connect(peer).await {
+            Ok(stream) => return Ok((stream, peer)),
+            Err(error) => _ = refusal.get_or_insert((peer, error)),
+        }
+    }
+    Err(not_connected(refusal))
+}
+
+/// Describes the failure at the first address, if there was any address.
+fn not_connected(refusal: Option<(SocketAddr, io::Error)>) -> io::Error {
+    io::Error::other(match refusal {
+        Some((peer, error)) => format!("cannot connect to {peer}: {error}"),
+        None => "the host has no address".to_owned(),
+    })
 }
 
 fn enter_network(pid: i64) -> io::Result<()> {
