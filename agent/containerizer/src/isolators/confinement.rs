@@ -3,6 +3,7 @@
 //! That makes it safe to run an image as its own user for a task of any user (`pipeline/image/user.rs`). Such a root
 //! can still leave setuid programs in its sandbox and volumes, so no other task gains privileges by them.
 
+mod raw_sockets;
 mod system_calls;
 
 use std::sync::Arc;
@@ -41,7 +42,7 @@ const DOCKER: CapabilitySet = CapabilitySet::AUDIT_WRITE
     .union(CapabilitySet::SETUID)
     .union(CapabilitySet::SYS_CHROOT);
 
-/// The capabilities that only a top-level task of root gets. With `NET_RAW`, a task could read the traffic of others. A
+/// The capabilities that only a top-level task of root gets in full. With `NET_RAW`, a task could read the traffic of others. A
 /// node from `MKNOD` in a volume could be opened by a later task that has no limit on devices.
 const ONLY_FOR_ROOT: CapabilitySet = CapabilitySet::MKNOD.union(CapabilitySet::NET_RAW);
 
@@ -96,6 +97,9 @@ fn confine(new: NewContainer<'_>) -> Result<Additions, IsolatorError> {
     if !is_exempt {
         system_calls.push(system_calls::filter()?);
     }
+    if may_only_ping(new) {
+        system_calls.push(raw_sockets::filter()?);
+    }
     let shares_ipc = linux.map(LinuxInfo::ipc_mode) == Some(IpcMode::ShareParent);
     Ok(Additions {
         namespaces: Namespaces {
@@ -112,6 +116,23 @@ fn confine(new: NewContainer<'_>) -> Result<Additions, IsolatorError> {
     })
 }
 
+/// Returns whether the image's user may have more rights than the task's own.
+fn relies_on_confinement(new: NewContainer<'_>) -> bool {
+    let record = new.container.record.get();
+    record
+        .images
+        .inside
+        .iter()
+        .any(|it| it.relies_on_confinement)
+}
+
+/// Returns whether a container gets `NET_RAW` although its task is not root, with the filter of [`raw_sockets`].
+fn may_only_ping(new: NewContainer<'_>) -> bool {
+    relies_on_confinement(new)
+        && new.container.kind == Kind::Plain
+        && new.launch.network_namespace.is_some()
+}
+
 /// Returns Docker's capabilities, unless `linux/capabilities` has granted a request for others. Without effective
 /// ones, root gets the whole bounding set, and any other user none.
 fn capabilities_of(new: NewContainer<'_>) -> Capabilities {
@@ -119,10 +140,12 @@ fn capabilities_of(new: NewContainer<'_>) -> Capabilities {
     if let Some(granted) = granted.filter(|_| info.is_some_and(capabilities::is_requested)) {
         return granted;
     }
-    let inside = new.container.record.get().images.inside.clone();
-    let relies = inside.is_some_and(|it| it.relies_on_confinement);
+    let relies = relies_on_confinement(new);
     let mut own = DOCKER;
     own.set(ONLY_FOR_ROOT, !relies && new.container.kind == Kind::Plain);
+    if may_only_ping(new) {
+        own.insert(CapabilitySet::NET_RAW);
+    }
     // The machine's low ports are not the image's to take, and NFS trusts requests from them.
     let mut networks = info.into_iter().flat_map(|it| &it.network_infos);
     if relies && new.container.kind != Kind::Session && !networks.any(|it| it.name.is_some()) {
