@@ -208,6 +208,8 @@ pub struct ContainerConfig {
     pub rules: ImageRules,
     /// The value of the task's label [`image_user`](model::image_rules::USER_LABEL).
     pub image_user: Option<String>,
+    /// The value of the task's label [`image_settings`](crate::image_settings).
+    pub image_settings: Option<String>,
     /// The `data` of its task, which the fetcher gets on its standard input. It can have secrets.
     pub task_data: Vec<u8>,
 }

@@ -360,6 +360,7 @@ mod tests {
             directory: "/sandbox".into(),
             rules: Default::default(),
             image_user: None,
+            image_settings: None,
             task_data: Vec::new(),
             latest_link: None,
             environment: Vec::new(),

@@ -19,6 +19,7 @@ mod docker_session;
 pub mod fake;
 mod fetch;
 mod footprint;
+pub mod image_settings;
 mod isolator;
 mod isolators;
 mod launcher;

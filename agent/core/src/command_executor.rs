@@ -7,8 +7,10 @@ use std::time::Duration;
 use messages::v1;
 use model::Role;
 use model::ids::FrameworkId;
+use model::image_rules::ImageRules;
 use model::resources::{Resource, Resources, Scalar};
 use model::sandbox::SHARED_UPLOADS;
+use model::secrets;
 
 use crate::config::Config;
 use crate::docker_executor::is_docker;
@@ -22,6 +24,9 @@ pub(crate) const SHARED_FLAG: &str = "--shared";
 
 /// File name of the executor for task groups.
 const DEFAULT_PROGRAM: &str = "mesos-default-executor";
+
+/// Time that `docker stop` gives a container.
+const DOCKER_STOP_GRACE: Duration = Duration::from_secs(10);
 
 /// Maximum length of a command in an executor's name, in bytes. Longer commands are shortened.
 const MAX_SHOWN_COMMAND: usize = 15;
@@ -50,7 +55,7 @@ pub(crate) fn executor_info(
         command: Some(executor_command(config, task, command)),
         labels: task.labels.clone(),
         discovery: task.discovery.clone(),
-        shutdown_grace_period: shutdown_grace_period(task),
+        shutdown_grace_period: shutdown_grace_period(task).or_else(|| grace_of_image(config, task)),
         resources: overhead(task).to_proto(),
         ..v1::ExecutorInfo::default()
     }
@@ -125,7 +130,7 @@ fn executor_command(
     if !is_docker(task.container.as_ref()) {
         arguments.extend(incomplete_command(command));
     }
-    // Secrets are for the task alone, which gets them from its own command.
+    // Endpoints show this command. The task gets its secrets from its own.
     let mut environment = command.environment.clone();
     if let Some(v1::Environment { variables }) = &mut environment {
         variables.retain(|it| it.r#type() != v1::environment::variable::Type::Secret);
@@ -137,6 +142,21 @@ fn executor_command(
         value: Some(value),
         arguments,
         user: command.user.clone(),
+    }
+}
+
+/// Adds a task's secret variables to the command that starts its own executor, since `mesos exec` inherits the
+/// variables of that process. The containerizer takes only texts.
+pub(crate) fn add_secrets(command: &mut v1::CommandInfo, task: &v1::TaskInfo) {
+    let environment = task.command.iter().flat_map(|it| &it.environment);
+    let is_text = |value: &[u8]| str::from_utf8(value).is_ok() && !value.contains(&0);
+    for variable in environment.flat_map(|it| &it.variables) {
+        if variable.r#type() == v1::environment::variable::Type::Secret
+            && secrets::value_of(variable).is_ok_and(is_text)
+        {
+            let environment = command.environment.get_or_insert_default();
+            environment.variables.push(variable.clone());
+        }
     }
 }
 
@@ -176,6 +196,19 @@ fn shutdown_grace_period(task: &v1::TaskInfo) -> Option<v1::DurationInfo> {
     let extra = i64::try_from(extra.as_nanos()).unwrap_or(i64::MAX);
     Some(v1::DurationInfo {
         nanoseconds: grace.saturating_add(extra),
+    })
+}
+
+/// Returns Docker's time to stop for an image with Docker's rules, unless the agent gives more.
+fn grace_of_image(config: &Config, task: &v1::TaskInfo) -> Option<v1::DurationInfo> {
+    let container = task.container.as_ref()?;
+    let has_image =
+        is_docker(Some(container)) || container.mesos.iter().any(|it| it.image.is_some());
+    let applies = has_image
+        && ImageRules::of(task.labels.as_ref()) == ImageRules::Docker
+        && config.executor_shutdown_grace_period < DOCKER_STOP_GRACE;
+    applies.then(|| v1::DurationInfo {
+        nanoseconds: i64::try_from(DOCKER_STOP_GRACE.as_nanos()).unwrap_or(i64::MAX),
     })
 }
 
@@ -278,6 +311,23 @@ mod tests {
         overhead.allocate(&role);
         let info = executor(&config(), &task);
         assert_eq!(Resources::from_proto(&info.resources).unwrap(), overhead);
+    }
+
+    #[test]
+    fn an_image_with_dockers_rules_has_dockers_time_to_stop_unless_the_agent_gives_more() {
+        let mut task = command_task("t", "true");
+        let container = task.container.insert(v1::ContainerInfo::default());
+        container.set_type(v1::container_info::Type::Docker);
+        let seconds = |task: &v1::TaskInfo, of_agent| {
+            let config = Config {
+                executor_shutdown_grace_period: Duration::from_secs(of_agent),
+                ..config()
+            };
+            crate::environment::shutdown_grace_period(&config, &executor(&config, task)).as_secs()
+        };
+        assert_eq!(seconds(&task, 5), 5);
+        ImageRules::Docker.mark(&mut task);
+        assert_eq!([seconds(&task, 5), seconds(&task, 60)], [10, 60]);
     }
 
     #[test]

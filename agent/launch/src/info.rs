@@ -139,6 +139,13 @@ pub struct Root {
     /// needs a task of root, or a cgroup that limits devices.
     #[serde(default)]
     pub allows_devices: bool,
+    /// Whether the command can't change the image's files. Volumes and the sandbox keep their own modes.
+    #[serde(default)]
+    pub is_read_only: bool,
+    /// If set, the program starts a second time with these arguments, as process 1 of a nested PID namespace. `/proc`
+    /// shows that namespace, and all children of the command start in it. A socket is the standard input of both.
+    #[serde(default)]
+    pub first_process: Option<Vec<String>>,
 }
 
 /// The files of an image, which one container can change. No path may contain a symbolic link.
@@ -200,6 +207,11 @@ impl Volume {
         Self::new(Source::Image(files), target)
     }
 
+    /// Shows an empty folder that is only in memory.
+    pub const fn of_tmpfs(options: Tmpfs, target: PathBuf) -> Self {
+        Self::new(Source::Tmpfs(options), target)
+    }
+
     /// Returns the same volume, but read-only.
     #[must_use]
     pub const fn read_only(mut self) -> Self {
@@ -227,6 +239,7 @@ pub(crate) enum Source {
     },
     Secret(SecretData),
     Image(ImageFiles),
+    Tmpfs(Tmpfs),
     /// Has no tag, as in the messages of older agents.
     #[serde(untagged)]
     Host(PathBuf),
@@ -238,8 +251,25 @@ impl fmt::Display for Source {
             Self::Sandbox { path, .. } | Self::Host(path) => write!(f, "'{}'", path.display()),
             Self::Secret(_) => f.write_str("a secret"),
             Self::Image(_) => f.write_str("an image"),
+            Self::Tmpfs(_) => f.write_str("a tmpfs"),
         }
     }
+}
+
+/// The options of a folder in memory. The defaults are those of `docker run --tmpfs`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Tmpfs {
+    /// Its size. By default half of the machine's memory.
+    pub megabytes: Option<u32>,
+    /// Its permission bits. By default those of the folder that it hides, or else 1777.
+    pub mode: Option<u32>,
+    /// The ID of its owner.
+    pub uid: u32,
+    /// The ID of its group.
+    pub gid: u32,
+    /// Whether programs in it can be executed.
+    pub exec: bool,
 }
 
 /// The bytes of a secret. `Debug` hides them.

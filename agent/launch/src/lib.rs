@@ -32,7 +32,7 @@ use rustix::process::{Resource, Rlimit, setrlimit};
 
 pub use info::{
     Capabilities, Credentials, INPUT_FILE, ImageFiles, Input, Instruction, LaunchInfo, Namespaces,
-    PROCEED, Root, Volume,
+    PROCEED, Root, Tmpfs, Volume,
 };
 pub use path_walk::open_folder_without_links;
 pub use supervisor::StatusRecord;

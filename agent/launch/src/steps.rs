@@ -10,7 +10,8 @@ use std::path::Path;
 use nix::sched::CloneFlags;
 use nix::unistd::Pid;
 
-use crate::info::{Input, LaunchInfo};
+use self::first_process::Side;
+use crate::info::{Input, LaunchInfo, Root};
 use crate::system::System;
 
 const SHELL: &str = "/bin/sh";
@@ -101,12 +102,13 @@ fn enter_namespaces(system: &mut impl System, info: &LaunchInfo) -> Result<bool,
 /// Confines this process and replaces it by the command. Only returns if a step fails.
 pub(crate) fn execute(system: &mut impl System, info: &LaunchInfo) -> StepError {
     match confine(system, info) {
-        Ok(()) => execute_program(system, info),
+        Ok(arguments) => execute_program(system, info, arguments),
         Err(error) => error,
     }
 }
 
-fn confine(system: &mut impl System, info: &LaunchInfo) -> Result<(), StepError> {
+/// Returns the arguments with which this process executes the program.
+fn confine<'a>(system: &mut impl System, info: &'a LaunchInfo) -> Result<&'a [String], StepError> {
     if info.input == Input::Terminal {
         let taken = system.take_terminal();
         taken.map_err(failed("take the terminal"))?;
@@ -114,13 +116,7 @@ fn confine(system: &mut impl System, info: &LaunchInfo) -> Result<(), StepError>
     mounts::mount_all(system, info)?;
     // The folder above the sandbox may be closed to the task's user, so enter the sandbox first.
     let entered = match (&info.root, info.joins) {
-        (Some(root), _) => {
-            root::enter_folder(system, &root.sandbox.join(&info.folder))?;
-            drop_privileges(system, info)?;
-            // So far it is the host's `/dev/null`, which `chmod /dev/stdin` would change.
-            let reopened = system.open_input(Input::Empty);
-            return reopened.map_err(failed("open /dev/null in the image"));
-        }
+        (Some(root), _) => return confine_in_image(system, info, root),
         (None, None) => system.chdir(&info.directory),
         // It is in the parent's sandbox, whose user can put links on the way.
         (None, Some(_)) => system.chdir_without_links(&info.directory),
@@ -132,7 +128,32 @@ fn confine(system: &mut impl System, info: &LaunchInfo) -> Result<(), StepError>
         let step = format!("enter '{}'", info.folder.display());
         system.chdir(&info.folder).map_err(failed(step))?;
     }
-    Ok(())
+    Ok(&info.arguments)
+}
+
+/// Takes the steps of [`confine`] that follow the change of the root folder.
+fn confine_in_image<'a>(
+    system: &mut impl System,
+    info: &'a LaunchInfo,
+    root: &'a Root,
+) -> Result<&'a [String], StepError> {
+    let (mut arguments, mut socket) = (&info.arguments, None);
+    if let Some(of_first) = &root.first_process {
+        (arguments, socket) =
+            match first_process::reserve(system).map_err(failed("start process 1"))? {
+                Side::Parent(socket) => (arguments, Some(socket)),
+                Side::FirstProcess(socket) => (of_first, Some(socket)),
+            };
+    }
+    root::enter_folder(system, &root.sandbox.join(&info.folder))?;
+    drop_privileges(system, info)?;
+    // So far it is the host's `/dev/null`, which `chmod /dev/stdin` would change.
+    let replaced = match socket {
+        Some(socket) => system.set_input(&socket),
+        None => system.open_input(Input::Empty),
+    };
+    replaced.map_err(failed("open the standard input in the image"))?;
+    Ok(arguments)
 }
 
 /// Gives up what the command must not have.
@@ -169,18 +190,18 @@ fn drop_privileges(system: &mut impl System, info: &LaunchInfo) -> Result<(), St
 }
 
 /// Executes the first program that exists, like execvp(3). Only returns if that fails.
-fn execute_program(system: &mut impl System, info: &LaunchInfo) -> StepError {
-    let name = info.arguments.first().map_or("the command", String::as_str);
+fn execute_program(system: &mut impl System, info: &LaunchInfo, arguments: &[String]) -> StepError {
+    let name = arguments.first().map_or("the command", String::as_str);
     let mut reason = io::Error::from_raw_os_error(libc::ENOENT);
     for program in &info.programs {
-        let error = system.exec(program, &info.arguments, &info.environment);
+        let error = system.exec(program, arguments, &info.environment);
         match error.raw_os_error() {
             Some(libc::ENOENT | libc::ENOTDIR | libc::ESTALE | libc::ENODEV | libc::ETIMEDOUT) => {}
             // A script without `#!` is one of the shell.
             Some(libc::ENOEXEC) => {
-                let mut arguments = vec![SHELL.to_owned(), program.display().to_string()];
-                arguments.extend(info.arguments.iter().skip(1).cloned());
-                reason = system.exec(Path::new(SHELL), &arguments, &info.environment);
+                let mut words = vec![SHELL.to_owned(), program.display().to_string()];
+                words.extend(arguments.iter().skip(1).cloned());
+                reason = system.exec(Path::new(SHELL), &words, &info.environment);
                 break;
             }
             // A later folder may have a file that can be executed.

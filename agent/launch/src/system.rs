@@ -12,6 +12,7 @@ use std::fs::{self, File, Permissions};
 use std::io;
 use std::os::fd::{AsFd as _, AsRawFd as _, OwnedFd};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
+use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -48,6 +49,10 @@ pub(crate) trait System {
     fn open_input(&mut self, input: Input) -> io::Result<()>;
     /// Enters the cgroup that has this control file.
     fn enter_cgroup(&mut self, file: &Path) -> io::Result<()>;
+    /// Returns two connected sockets.
+    fn socket_pair(&mut self) -> io::Result<(Self::Place, Self::Place)>;
+    /// Makes a socket the standard input.
+    fn set_input(&mut self, socket: &Self::Place) -> io::Result<()>;
     fn setsid(&mut self) -> io::Result<()>;
     /// Makes the standard input the terminal of the session.
     fn take_terminal(&mut self) -> io::Result<()>;
@@ -110,6 +115,9 @@ pub(crate) trait System {
         name: &OsStr,
     ) -> io::Result<()>;
     fn is_folder(&mut self, place: &Self::Place) -> io::Result<bool>;
+    /// Returns the permission bits.
+    fn mode(&mut self, place: &Self::Place) -> io::Result<u32>;
+    fn set_mode(&mut self, place: &Self::Place, mode: u32) -> io::Result<()>;
     fn copy_owner_and_mode(&mut self, from: &Self::Place, to: &Self::Place) -> io::Result<()>;
     /// Shows `source`, with the mounts below it, at `target`.
     fn bind(&mut self, source: &Self::Place, target: &Self::Place) -> io::Result<()>;
@@ -117,7 +125,8 @@ pub(crate) trait System {
     fn mount_secret(&mut self, data: &[u8], target: &Self::Place) -> io::Result<()>;
     /// Makes a mount and those below it read-only. Other restrictions stay.
     fn make_read_only(&mut self, mount: &Self::Place) -> io::Result<()>;
-    fn forbid_devices(&mut self, mount: &Self::Place) -> io::Result<()>;
+    /// Replaces the restrictions of a mount, but not of those below it.
+    fn restrict(&mut self, mount: &Self::Place, flags: MountFlags) -> io::Result<()>;
     /// Mounts a file system that has no device.
     fn mount(
         &mut self,
@@ -203,6 +212,15 @@ impl System for Linux {
 
     fn enter_cgroup(&mut self, file: &Path) -> io::Result<()> {
         fs::write(file, "0")
+    }
+
+    fn socket_pair(&mut self) -> io::Result<(Place, Place)> {
+        let (one, other) = UnixStream::pair()?;
+        Ok((Place(one.into()), Place(other.into())))
+    }
+
+    fn set_input(&mut self, socket: &Place) -> io::Result<()> {
+        Ok(rustix::stdio::dup2_stdin(&socket.0)?)
     }
 
     fn setsid(&mut self) -> io::Result<()> {
@@ -343,6 +361,14 @@ impl System for Linux {
         Ok(place.path().metadata()?.is_dir())
     }
 
+    fn mode(&mut self, place: &Place) -> io::Result<u32> {
+        Ok(Mode::from_raw_mode(fstat(&place.0)?.st_mode).bits())
+    }
+
+    fn set_mode(&mut self, place: &Place, mode: u32) -> io::Result<()> {
+        fs::set_permissions(place.path(), Permissions::from_mode(mode))
+    }
+
     fn copy_owner_and_mode(&mut self, from: &Place, to: &Place) -> io::Result<()> {
         let found = from.path().metadata()?;
         chown(to.path(), Some(found.uid()), Some(found.gid()))?;
@@ -368,9 +394,8 @@ impl System for Linux {
         read_only::make_read_only(mount)
     }
 
-    fn forbid_devices(&mut self, mount: &Place) -> io::Result<()> {
-        let flags = MountFlags::BIND | MountFlags::NODEV;
-        Ok(mount_remount(mount.path(), flags, c"")?)
+    fn restrict(&mut self, mount: &Place, flags: MountFlags) -> io::Result<()> {
+        Ok(mount_remount(mount.path(), MountFlags::BIND | flags, c"")?)
     }
 
     fn mount(

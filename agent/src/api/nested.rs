@@ -304,6 +304,7 @@ fn config(launch: NestedLaunch) -> ContainerConfig {
         latest_link: None,
         rules: Default::default(),
         image_user: None,
+        image_settings: None,
         task_data: Vec::new(),
         environment: Vec::new(),
         resources: ContainerResources::default(),

@@ -95,6 +95,7 @@ struct Details {
     /// Its first process.
     pid: i64,
     stop_signal: String,
+    rules: ImageRules,
 }
 
 impl Container {
@@ -143,7 +144,16 @@ impl Machine for Container {
             return network_probe::run(probe, Some(details.pid));
         };
         let (engine, name) = (details.engine.clone(), self.shared.name().to_owned());
-        let (command, time) = (command.clone(), probe.timeout);
+        let (mut command, time) = (command.clone(), probe.timeout);
+        // As without Docker, the arguments start with the program's own name.
+        if details.rules == ImageRules::Docker
+            && command
+                .arguments
+                .first()
+                .is_some_and(|it| it == command.value())
+        {
+            command.arguments.remove(0);
+        }
         Box::pin(async move { check::run(&engine, &name, &command, time).await })
     }
 
@@ -209,6 +219,7 @@ impl Shared {
             stop_signal: config
                 .stop_signal
                 .unwrap_or_else(|| DEFAULT_STOP_SIGNAL.to_owned()),
+            rules: described.rules,
         });
         Ok(Running {
             started: status::details(task, found, &described.variables.secrets),

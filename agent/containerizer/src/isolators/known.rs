@@ -24,6 +24,8 @@ pub(super) struct Known {
     pub(super) is_always_on: bool,
     /// Whether an agent with images uses it without being named, for containers with an image or Docker's rules.
     pub(super) comes_with_images: bool,
+    /// Whether an image with Docker's rules gets its request without it.
+    pub(super) is_in_docker_rules: bool,
     pub(super) request: Option<Request>,
 }
 
@@ -62,6 +64,7 @@ impl Known {
             is_optional: false,
             is_always_on: false,
             comes_with_images: false,
+            is_in_docker_rules: false,
             request: None,
         }
     }
@@ -83,6 +86,11 @@ impl Known {
 
     const fn with_images(mut self) -> Self {
         self.comes_with_images = true;
+        self
+    }
+
+    const fn in_docker_rules(mut self) -> Self {
+        self.is_in_docker_rules = true;
         self
     }
 
@@ -149,6 +157,7 @@ pub(super) const KNOWN: &[Known] = &[
     alone("posix/cpu", |_| Box::new(posix::Cpu)),
     alone("posix/mem", |_| Box::new(posix::Mem)),
     alone("posix/rlimits", |_| Box::new(rlimits::Rlimits))
+        .in_docker_rules()
         .provides("rlimit_info", rlimits::is_requested),
     Known::new("cgroups/all", Support::Others(CGROUPS)),
     in_cgroups(
@@ -205,6 +214,7 @@ pub(super) const KNOWN: &[Known] = &[
         Box::new(namespaces::Ipc::new(options))
     })
     .for_root()
+    .in_docker_rules()
     .provides(
         "linux_info.ipc_mode PRIVATE and shm_size",
         namespaces::requests_own_ipc,

@@ -48,7 +48,7 @@ pub use docker_volume::DockerVolumeOptions;
 pub use gpu::Gpus;
 pub use isolation::{Isolation, IsolationError};
 pub use options::IsolatorOptions;
-pub(crate) use rlimits::{nest_rlimits, set_rlimits};
+pub(crate) use rlimits::{check_not_raised, nest_rlimits, set_rlimits};
 pub(crate) use volume_links::{VolumeLink, take_links};
 
 /// The reason why the isolators can't be used.
@@ -142,7 +142,11 @@ impl Isolators {
         let info = config.container_info.as_ref();
         let has_images =
             self.isolation.serves_images && (config.image().is_some() || !config.rules.is_apache());
-        for known in KNOWN {
+        let follows_docker = config.image().is_some() && !config.rules.is_apache();
+        for known in KNOWN
+            .iter()
+            .filter(|it| !(follows_docker && it.is_in_docker_rules))
+        {
             let Some(request) = known.request.filter(|it| info.is_some_and(it.is_made)) else {
                 continue;
             };

@@ -62,6 +62,25 @@ pub(crate) fn nest_rlimits(
     Ok((!rlimits.is_empty()).then_some(RLimitInfo { rlimits }))
 }
 
+/// Refuses a hard limit above the one that a container has by default.
+pub(crate) fn check_not_raised(limit: &RLimit, open_files: Rlimit) -> Result<(), IsolatorError> {
+    let (resource, new) = parse(limit)?;
+    let usual = match resource {
+        Resource::Nofile => open_files,
+        _ => getrlimit(resource),
+    };
+    match usual.maximum {
+        Some(most) if new.maximum.is_none_or(|it| it > most) => {
+            let name = limit.r#type().as_str_name().trim_start_matches("RLMT_");
+            Err(IsolatorError::Invalid(format!(
+                "the limit '{}' is above this agent's {most}; lower it, or raise the agent's own",
+                name.to_lowercase()
+            )))
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Sets a limit of another process.
 fn set(process: Pid, resource: Resource, new: Rlimit) -> Result<(), IsolatorError> {
     let done = prlimit(Some(process), resource, new);
@@ -124,6 +143,27 @@ mod tests {
             soft,
             hard,
         })
+    }
+
+    #[test]
+    fn a_hard_limit_above_the_default_is_named() {
+        let check = |value| {
+            let limit = RLimit {
+                r#type: Some(Type::RlmtNofile.into()),
+                soft: value,
+                hard: value,
+            };
+            let (current, maximum) = (Some(10), Some(100));
+            check_not_raised(&limit, Rlimit { current, maximum })
+        };
+        check(Some(100)).unwrap();
+        for value in [Some(101), None] {
+            let error = check(value).unwrap_err().to_string();
+            assert!(
+                error.contains("'nofile' is above this agent's 100"),
+                "{error}"
+            );
+        }
     }
 
     #[test]

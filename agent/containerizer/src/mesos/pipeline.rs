@@ -19,6 +19,7 @@ use model::ids::ContainerId;
 use super::Shared;
 use crate::container::{Container, Kind, LaunchedExecutor};
 use crate::containerizer::{ContainerConfig, LaunchError, Launched, Termination};
+use crate::image_settings::{ImageSettings, REQUIREMENT_URI};
 use crate::isolator::{Additions, NewContainer};
 use crate::isolators::VolumeLink;
 use crate::launcher::Helper;
@@ -100,6 +101,8 @@ pub(super) struct Pipeline {
     shared: Arc<Shared>,
     container: Arc<Container>,
     config: ContainerConfig,
+    /// The default, unless the container has an image with Docker's rules.
+    image_settings: ImageSettings,
     /// The message for the launch helper.
     info: LaunchInfo,
     /// The user of the sandbox. `None` for the agent's.
@@ -121,9 +124,10 @@ impl Pipeline {
     pub(super) fn new(
         shared: Arc<Shared>,
         container: Arc<Container>,
-        config: ContainerConfig,
+        mut config: ContainerConfig,
         session: Option<SessionFiles>,
     ) -> Self {
+        config.command.uris.retain(|it| it.value != REQUIREMENT_URI);
         let info = LaunchInfo {
             input: session.as_ref().map_or(Input::Empty, |it| it.input_kind),
             pauses: true,
@@ -134,6 +138,7 @@ impl Pipeline {
             shared,
             container,
             config,
+            image_settings: ImageSettings::default(),
             info,
             owner: None,
             log_rotation: None,
@@ -415,6 +420,7 @@ impl Pipeline {
             isolator.check_fetched(&self.container)?;
         }
         self.give_fetched_files()?;
+        self.open_sandbox_to_image()?;
         let (record, is_launched) = (&self.container.record, outlives_agent(&self.container));
         Ok(record.change(|record| record.is_launched = is_launched)?)
     }

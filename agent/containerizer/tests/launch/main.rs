@@ -172,6 +172,7 @@ impl Fixture {
             directory: self.sandbox(id),
             rules: Default::default(),
             image_user: None,
+            image_settings: None,
             task_data: Vec::new(),
             latest_link: Some(self.path("runs/latest")),
             environment: Vec::new(),

@@ -11,7 +11,7 @@ use model::ids::{ContainerId, ExecutorId, FrameworkId, TaskId};
 use model::resources::Resources;
 
 use crate::agent::Agent;
-use crate::command_executor::default_executor;
+use crate::command_executor::{add_secrets, default_executor};
 use crate::docker_executor;
 use crate::effect::{ContainerLaunch, Effect};
 use crate::environment::executor_environment;
@@ -213,7 +213,7 @@ impl Agent {
             let path = socket.path.display().to_string();
             environment.insert("MESOS_DOMAIN_SOCKET".to_owned(), path);
         }
-        let own_command = match executor_info.r#type() {
+        let mut own_command = match executor_info.r#type() {
             v1::executor_info::Type::Default => Some(default_executor(&self.config)),
             _ => executor_info.command.clone(),
         };
@@ -223,6 +223,11 @@ impl Agent {
             support::remove_ignored(&self.config, info, nesting);
         }
         let task = launch.work.tasks().first().filter(|_| is_generated);
+        // A shared executor has another ID than its tasks, and none of their variables.
+        let only_task = task.filter(|it| it.task_id.value == executor_id.as_str());
+        if let (Some(command), Some(task)) = (&mut own_command, only_task) {
+            add_secrets(command, task);
+        }
         let container = ContainerLaunch {
             container_id: container_id.clone(),
             framework_id: framework_id.clone(),

@@ -27,6 +27,8 @@ pub enum Nesting {
     Outermost {
         /// Whether it must not run without its volumes: it has a persistent one, or asks for Docker's rules.
         needs_volumes: bool,
+        /// Whether it asks for Docker's rules, by which an image has its own host name and shared memory.
+        follows_docker: bool,
     },
     /// A task of a group, or another container within that of an executor.
     Nested,
@@ -39,10 +41,22 @@ impl Nesting {
     pub(crate) fn outermost(executor: &v1::ExecutorInfo, tasks: &[v1::TaskInfo]) -> Self {
         let resources = tasks.iter().flat_map(|it| &it.resources);
         let mut disks = resources.chain(&executor.resources).flat_map(|it| &it.disk);
+        let follows_docker = ImageRules::of(executor.labels.as_ref()) == ImageRules::Docker;
         Self::Outermost {
-            needs_volumes: disks.any(|it| it.persistence.is_some())
-                || ImageRules::of(executor.labels.as_ref()) == ImageRules::Docker,
+            needs_volumes: follows_docker || disks.any(|it| it.persistence.is_some()),
+            follows_docker,
         }
+    }
+
+    /// Returns whether a container in this position is an image with Docker's rules.
+    fn is_like_docker(self, container: &v1::ContainerInfo) -> bool {
+        matches!(
+            self,
+            Self::Outermost {
+                follows_docker: true,
+                ..
+            }
+        ) && has_root_image(container)
     }
 }
 
@@ -149,7 +163,7 @@ fn networks(container: &mut v1::ContainerInfo, nesting: Nesting, note: &mut impl
         reason,
     );
     let has_named = networks.iter().any(|it| it.name.is_some());
-    let has_hostname = !container.hostname().is_empty();
+    let has_hostname = !container.hostname().is_empty() && !nesting.is_like_docker(container);
     note(has_hostname && !has_named, "container.hostname", reason);
 }
 
@@ -159,10 +173,11 @@ fn namespaces(
     nesting: Nesting,
     note: &mut impl Note,
 ) {
+    let has_ipc = config.isolators.contains("namespaces/ipc") || nesting.is_like_docker(container);
     let Some(linux) = &mut container.linux_info else {
         return;
     };
-    if !config.isolators.contains("namespaces/ipc") {
+    if !has_ipc {
         let reason = "it needs namespaces/ipc in --isolation";
         let private = i32::from(linux_info::IpcMode::Private);
         let mode = linux.ipc_mode.take_if(|it| *it == private);
@@ -185,7 +200,7 @@ fn volumes(
     nesting: Nesting,
     note: &mut impl Note,
 ) {
-    let Nesting::Outermost { needs_volumes } = nesting else {
+    let Nesting::Outermost { needs_volumes, .. } = nesting else {
         return;
     };
     let sources = container.volumes.iter_mut().flat_map(|it| &mut it.source);

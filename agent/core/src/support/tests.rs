@@ -158,6 +158,7 @@ fn a_volume_without_its_isolator_is_left_out_unless_data_would_be_lost() {
         let mut kept = container(fields.clone()).unwrap();
         let nesting = Nesting::Outermost {
             needs_volumes: true,
+            follows_docker: false,
         };
         assert_eq!(remove_ignored(&config(), &mut kept, nesting), []);
         fields["mesos"] = json!({"image": {"type": "DOCKER", "docker": {"name": "busybox"}}});

@@ -1,12 +1,14 @@
-//! `/proc/1/fd` in a container whose process 1 is a supervisor.
+//! Process 1 of a container, which images expect to be their own command.
 //!
-//! Images write to `/proc/1/fd/1` to reach their log, and expect process 1 to be their own command. The supervisor's
-//! files are closed to the task, so that folder is covered by links to those of the command.
+//! Beside a command executor, the task gets process 1 of a nested namespace ([`reserve`]). Below a supervisor it
+//! doesn't, but can still write to `/proc/1/fd/1` to reach its log ([`link_streams`]).
 
 use std::io;
 
+use nix::sched::CloneFlags;
 use rustix::mount::MountFlags;
 
+use super::root;
 use crate::info::LaunchInfo;
 use crate::system::System;
 
@@ -19,7 +21,26 @@ const LINKS: [(&str, &str); 3] = [
     ("2", "/proc/2/fd/2"),
 ];
 
-/// Covers [`FOLDER`], which `open` opens, if the container needs that. Must be called before a volume can hide it.
+/// One of the two processes that return from [`reserve`], with its socket to the other.
+pub(super) enum Side<Place> {
+    Parent(Place),
+    FirstProcess(Place),
+}
+
+/// Starts process 1 of a nested PID namespace, in the container's root. All later children of the parent join it.
+pub(super) fn reserve<S: System>(system: &mut S) -> io::Result<Side<S::Place>> {
+    let (one, other) = system.socket_pair()?;
+    system.unshare(CloneFlags::CLONE_NEWPID)?;
+    if system.fork()?.is_some() {
+        return Ok(Side::Parent(one));
+    }
+    system.setsid()?;
+    root::renew_proc(system)?;
+    Ok(Side::FirstProcess(other))
+}
+
+/// Covers [`FOLDER`], which `open` opens, by links to the command's files, since those of a supervisor are closed to
+/// the task. Must be called before a volume can hide it.
 pub(super) fn link_streams<S: System>(
     system: &mut S,
     info: &LaunchInfo,

@@ -4,11 +4,15 @@ use std::io;
 use std::path::Path;
 
 use nix::sched::CloneFlags;
+use rustix::mount::MountFlags;
 
 use super::{StepError, failed, first_process, root};
-use crate::info::{LaunchInfo, Source, Volume};
+use crate::info::{LaunchInfo, Source, Tmpfs, Volume};
 use crate::path_walk::Missing;
 use crate::system::System;
+
+/// Mode of a tmpfs at a path that the image lacks, as in Docker.
+const NEW_TMPFS_MODE: u32 = 0o1777;
 
 /// Mounts the image, the volumes, and what the container's namespaces need. Only the container sees these mounts.
 /// Changes the working directory.
@@ -85,7 +89,7 @@ fn mount_volumes<S: System>(
     for volume in &info.volumes {
         kinds.push(create_places(system, &targets, volume).map_err(step(volume))?);
     }
-    for (volume, missing) in info.volumes.iter().zip(kinds) {
+    for (volume, &missing) in info.volumes.iter().zip(&kinds) {
         if let Some(image) = info
             .root
             .as_ref()
@@ -95,6 +99,26 @@ fn mount_volumes<S: System>(
             root::open_again(system, image, &volume.target, missing).map_err(step(volume))?;
         }
         mount_volume(system, &targets, volume).map_err(step(volume))?;
+        if matches!(volume.source, Source::Tmpfs(_)) {
+            let all = info.volumes.iter().zip(kinds.iter().copied());
+            create_in_tmpfs(system, &targets, volume, all).map_err(step(volume))?;
+        }
+    }
+    Ok(())
+}
+
+/// Creates the targets of those volumes that are in a new tmpfs, which may be closed to the task's user.
+fn create_in_tmpfs<'a, S: System>(
+    system: &mut S,
+    targets: &Targets<'_, S::Place>,
+    tmpfs: &Volume,
+    all: impl Iterator<Item = (&'a Volume, Missing)>,
+) -> io::Result<()> {
+    let top = targets.open(system, tmpfs, Missing::Fail)?;
+    for (volume, missing) in all {
+        if let Ok(inner) = volume.target.strip_prefix(&tmpfs.target) {
+            system.open_in_root(&top, inner, missing)?;
+        }
     }
     Ok(())
 }
@@ -113,6 +137,13 @@ fn create_places<S: System>(
         }
         Source::Secret(_) => false,
         Source::Image(_) => true,
+        Source::Tmpfs(_) => {
+            if targets.open(system, volume, Missing::Fail).is_err() {
+                let created = targets.open(system, volume, Missing::CreateFolder)?;
+                system.set_mode(&created, NEW_TMPFS_MODE)?;
+            }
+            true
+        }
         Source::Sandbox {
             sandbox,
             path,
@@ -158,6 +189,7 @@ fn mount_volume<S: System>(
         }
         Source::Secret(data) => system.mount_secret(&data.0, &target)?,
         Source::Image(files) => root::mount_image(system, files, &target, false)?,
+        Source::Tmpfs(options) => mount_tmpfs(system, options, &target)?,
     }
     if volume.read_only {
         // Opened again, to get the folder of the new mount instead of the one below it.
@@ -165,4 +197,14 @@ fn mount_volume<S: System>(
         system.make_read_only(&mounted)?;
     }
     Ok(())
+}
+
+fn mount_tmpfs<S: System>(system: &mut S, tmpfs: &Tmpfs, target: &S::Place) -> io::Result<()> {
+    let mode = tmpfs.mode.map_or_else(|| system.mode(target), Ok)?;
+    let size = tmpfs.megabytes.map(|it| format!(",size={it}m"));
+    let size = size.unwrap_or_default();
+    let options = format!("mode={mode:o},uid={},gid={}{size}", tmpfs.uid, tmpfs.gid);
+    let mut flags = MountFlags::NOSUID | MountFlags::NODEV;
+    flags.set(MountFlags::NOEXEC, !tmpfs.exec);
+    system.mount("tmpfs", target, flags, &options)
 }

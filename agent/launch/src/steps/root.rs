@@ -190,7 +190,7 @@ pub(super) fn mount_image<S: System>(
             system.bind(&copy, &copy)?;
             let copy = system.open_folder(folder)?;
             if !allows_devices {
-                system.forbid_devices(&copy)?;
+                system.restrict(&copy, MountFlags::NODEV)?;
             }
             system.bind(&copy, target)
         }
@@ -260,8 +260,23 @@ pub(super) fn enter<S: System>(
     mount_sandbox().map_err(failed(step))?;
     let created = open_again(system, (root, top), &info.folder, Missing::CreateFolder);
     created.map_err(failed(format!("create '{}'", info.folder.display())))?;
+    if root.is_read_only {
+        let mut flags = MountFlags::RDONLY;
+        flags.set(MountFlags::NODEV, !root.allows_devices);
+        let restricted = system.restrict(top, flags);
+        restricted.map_err(failed("make the image read-only"))?;
+    }
     let changed = system.change_root(top);
     changed.map_err(failed("make the image the root folder"))
+}
+
+/// Covers `/proc` in the new root by one that shows the PID namespace of this process.
+pub(super) fn renew_proc(system: &mut impl System) -> io::Result<()> {
+    system.enter_proc()?;
+    let top = system.open(Path::new("/"))?;
+    let covered = system.open_in_root(&top, Path::new("/proc"), Missing::Fail)?;
+    system.mount("proc", &covered, ONLY_DATA, "")?;
+    protect_kernel(system, &top)
 }
 
 /// Enters the working directory in the new root. As with Docker, it may be closed to the task's user.

@@ -174,6 +174,8 @@ fn the_root_changes_after_all_mounts_and_before_privileges_are_dropped() {
         creator: None,
         devices: vec!["/dev/net/tun".into()],
         allows_devices: false,
+        is_read_only: true,
+        first_process: Some(vec!["first".into()]),
     });
     let calls = run(&info, &[]).0;
     let shared = "bind /dev/net/tun /r/dev/net/tun".to_owned();
@@ -191,10 +193,14 @@ fn the_root_changes_after_all_mounts_and_before_privileges_are_dropped() {
         "CreateFolder /r/var/data",
         "bind /data /r/var/data",
         "bind /box /r/sandbox",
+        "restrict /r",
         "root /r",
+        "mount proc /proc",
+        "read-only /proc/sys",
         "chdir /app",
         "user 7",
-        "input Empty",
+        "input other",
+        r#"exec /bin/tool ["first"]"#,
     ] {
         assert!(rest.any(|call| call == step), "{step}: {calls:#?}");
         assert_eq!(run(&info, &[(step, libc::EPERM)]).0.last().unwrap(), step);

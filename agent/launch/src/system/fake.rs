@@ -42,6 +42,14 @@ impl System for FakeSystem {
         self.call(format!("cgroup {}", file.display()))
     }
 
+    fn socket_pair(&mut self) -> io::Result<(PathBuf, PathBuf)> {
+        Ok(("one".into(), "other".into()))
+    }
+
+    fn set_input(&mut self, socket: &PathBuf) -> io::Result<()> {
+        self.call(format!("input {}", socket.display()))
+    }
+
     fn setsid(&mut self) -> io::Result<()> {
         self.call("setsid")
     }
@@ -148,6 +156,14 @@ impl System for FakeSystem {
         Ok(place.extension().is_none())
     }
 
+    fn mode(&mut self, _: &PathBuf) -> io::Result<u32> {
+        Ok(0o755)
+    }
+
+    fn set_mode(&mut self, place: &PathBuf, mode: u32) -> io::Result<()> {
+        self.call(format!("mode {mode:o} {}", place.display()))
+    }
+
     fn copy_owner_and_mode(&mut self, from: &PathBuf, to: &PathBuf) -> io::Result<()> {
         self.call(format!("copy mode {} {}", from.display(), to.display()))
     }
@@ -164,8 +180,8 @@ impl System for FakeSystem {
         self.call(format!("read-only {}", mount.display()))
     }
 
-    fn forbid_devices(&mut self, mount: &PathBuf) -> io::Result<()> {
-        self.call(format!("no devices {}", mount.display()))
+    fn restrict(&mut self, mount: &PathBuf, _: MountFlags) -> io::Result<()> {
+        self.call(format!("restrict {}", mount.display()))
     }
 
     fn mount(&mut self, kind: &str, target: &PathBuf, _: MountFlags, _: &str) -> io::Result<()> {

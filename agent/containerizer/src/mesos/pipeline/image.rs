@@ -3,6 +3,7 @@
 
 mod docker_rules;
 mod executor;
+mod public_files;
 mod user;
 
 use std::io::Write as _;
@@ -17,6 +18,7 @@ use messages::v1::{self, volume::Mode};
 use super::{Pipeline, earlier};
 use crate::container::{Container, Kind};
 use crate::containerizer::LaunchError;
+use crate::image_settings::ImageSettings;
 use crate::isolator::{IsolatorError, linux_info};
 use crate::provisioner::{Inside, Provisioned, command};
 
@@ -44,6 +46,14 @@ impl Pipeline {
                 return Err(LaunchError::Unsupported(text.to_owned()));
             }
             self.shared.provisioner.check(image)?;
+        }
+        if let Some(text) = self
+            .config
+            .image_settings
+            .as_ref()
+            .filter(|_| self.follows_docker())
+        {
+            self.image_settings = ImageSettings::parse(text)?;
         }
         let is_own = self.config.image().is_some();
         let Some((_, inside)) = self.parent_in_image().filter(|_| !is_own) else {
@@ -172,6 +182,8 @@ impl Pipeline {
             },
             devices: Vec::new(),
             allows_devices: false,
+            is_read_only: self.image_settings.read_only,
+            first_process: None,
         });
         // Without a working directory, Docker starts in the root folder, and Apache Mesos in the sandbox.
         let folder =
@@ -219,6 +231,10 @@ impl Pipeline {
         needed.retain(|it| !volumes.iter().any(|own| it.target.starts_with(&own.target)));
         volumes.extend(needed);
         for volume in &mut *volumes {
+            let is_network_file = NETWORK_FILES
+                .iter()
+                .any(|it| volume.target == Path::new(it));
+            volume.read_only |= self.image_settings.read_only && is_network_file;
             // The helper mounts the sandbox last, together with the volumes in it.
             if let Ok(inner) = volume.target.strip_prefix(&sandbox) {
                 volume.target = inner.to_owned();
@@ -249,7 +265,7 @@ impl Pipeline {
             .into_iter()
             .filter(|it| Path::new(it).exists());
         let files = files.map(|it| match self.follows_docker() {
-            true => docker_rules::own_copy(Path::new(it), folder),
+            true => docker_rules::own_copy(it, folder, self.own_hostname()),
             false => Ok(same_path(it).read_only()),
         });
         let mut mounts = files.collect::<Result<Vec<_>, _>>()?;

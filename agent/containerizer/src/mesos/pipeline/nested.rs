@@ -85,12 +85,17 @@ impl Pipeline {
         self.find_sandbox()
     }
 
-    /// Finds the process whose namespaces the helper will join.
+    /// Finds the process whose namespaces the helper will join. Returns the parent's command, which is mostly the same.
     fn find_parent(&mut self) -> Result<ProcessId, LaunchError> {
         let parent = self.parent()?;
-        let process = parent.inner_process();
-        let process = process.ok_or_else(|| LaunchError::NoParent(parent.id.clone()))?;
-        (self.info.joins, self.info.joined_start) = (Some(process.pid), Some(process.start));
+        let missing = || LaunchError::NoParent(parent.id.clone());
+        let process = parent.inner_process().ok_or_else(missing)?;
+        let mut joined = process;
+        // The task of an image may be process 1 of a namespace below that of its executor.
+        if parent.kind == Kind::Plain && parent.record.get().images.inside.is_some() {
+            joined = process_table::inner_process(process).map_err(|_| missing())?;
+        }
+        (self.info.joins, self.info.joined_start) = (Some(joined.pid), Some(joined.start));
         Ok(process)
     }
 

@@ -122,6 +122,7 @@ fn config(work: &Path) -> ContainerConfig {
         directory: work.join("sandbox"),
         rules: Default::default(),
         image_user: None,
+        image_settings: None,
         task_data: Vec::new(),
         latest_link: None,
         environment: Vec::new(),

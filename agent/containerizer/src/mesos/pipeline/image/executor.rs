@@ -80,6 +80,25 @@ pub(super) fn move_into_image(
     Ok(mounts)
 }
 
+/// Tells the command executor that its task is process 1, and returns the arguments of that process. The error is the
+/// reason why it can't be.
+pub(super) fn reserve_first_process(
+    config: &mut ContainerConfig,
+) -> Result<Vec<String>, &'static str> {
+    if config.command.value() != format!("{FOLDER}/{COMMAND_EXECUTOR}") {
+        return Err("it has an executor of its own");
+    }
+    // Such an executor can start no thread, and TLS needs some. With the socket, it has no use for TLS.
+    let names = || config.environment.iter().map(|(name, _)| name);
+    if names().any(|it| it.starts_with(TLS_PREFIX)) && !names().any(|it| it == SOCKET_VARIABLE) {
+        return Err("with TLS, that needs an agent with --http_executor_domain_sockets");
+    }
+    let environment = &mut config.environment;
+    environment.retain(|(name, _)| !name.starts_with(TLS_PREFIX));
+    config.command.arguments.push("--first_process".to_owned());
+    Ok([COMMAND_EXECUTOR, "become-task"].map(str::to_owned).into())
+}
+
 /// Completes a command from the image. Both are JSON.
 fn complete_task_command(
     text: &str,

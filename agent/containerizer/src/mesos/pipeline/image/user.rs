@@ -1,14 +1,16 @@
 //! The user of a container with an image.
 
 use std::fs::{self, Permissions};
-use std::os::unix::fs::{PermissionsExt as _, chown, fchown};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown, fchown};
 
 use images::{Config, Lease};
 use launch::Credentials;
 use model::host_access;
 use model::image_rules::USER_LABEL;
+use rustix::process::geteuid;
 
 use super::super::{Pipeline, earlier};
+use super::public_files;
 use crate::container::Kind;
 use crate::containerizer::LaunchError;
 use crate::provisioner::user::Accounts;
@@ -18,6 +20,9 @@ use crate::user::{self, UserError};
 
 /// Mode of a sandbox that the user of an image shares with the fetcher, which runs as the task's own user.
 const SHARED_SANDBOX_MODE: u32 = 0o770;
+
+/// The bits of a folder's mode that let all users read it.
+const OPEN_TO_OTHERS: u32 = 0o005;
 
 /// The user as which a container runs in its image.
 pub(super) struct ImageUser {
@@ -69,7 +74,7 @@ impl Pipeline {
 
     /// Returns the user of the image that runs the command in place of the task's own user. An empty name stands for
     /// the image's `USER`. That user may be root, so the container must be confined, and reach nothing of the host.
-    fn substitute_user(&self) -> Result<Option<String>, LaunchError> {
+    fn substitute_user(&mut self) -> Result<Option<String>, LaunchError> {
         let (config, is_confined) = (&self.config, self.shared.isolators.confine_images());
         let names_no_user =
             self.follows_docker() && config.command.user.is_none() && self.owner.is_some();
@@ -78,16 +83,33 @@ impl Pipeline {
         else {
             return Ok(None);
         };
-        let obstacle = match config.container_info.as_ref().and_then(host_access::of) {
+        let obstacle = match self.host_access() {
             _ if self.owner.is_none() => return Ok(Some(name)),
             _ if !is_confined => "this agent lacks docker/confinement in --isolation".to_owned(),
             None => return Ok(Some(name)),
-            Some(_) if name.is_empty() => return Ok(None),
+            Some(setting) if name.is_empty() => {
+                let own = self.config.user.as_deref().unwrap_or_default();
+                self.tell_task(&format!(
+                    "The image runs as '{own}', not as its own user, since it has {setting}. To run it as root, \
+                     set `user: root`"
+                ))?;
+                return Ok(None);
+            }
             Some(setting) => format!("a container with {setting} keeps the task's own user"),
         };
         Err(LaunchError::Unsupported(format!(
             "the task can't run as a user of its image ({USER_LABEL}={name}): {obstacle}"
         )))
+    }
+
+    /// Returns a setting by which the image's root would reach more of the host than the task's own user.
+    fn host_access(&mut self) -> Option<&'static str> {
+        let container = self.config.container_info.as_mut()?;
+        if self.image_settings.keeps_user {
+            host_access::of(&public_files::set_aside(container))
+        } else {
+            host_access::of(container)
+        }
     }
 
     /// Makes the fetcher run as a user whom the host may not know.
@@ -165,6 +187,22 @@ impl Pipeline {
             sandbox::pass_on(&self.container.directory, owner, &user)?;
         }
         Ok(())
+    }
+
+    /// Lets all users of an image enter the sandbox, since many images switch from root to another one before they read
+    /// their files. The folder above it keeps the host's users out.
+    pub(in crate::mesos::pipeline) fn open_sandbox_to_image(&self) -> Result<(), LaunchError> {
+        if !self.follows_docker() || !geteuid().is_root() {
+            return Ok(());
+        }
+        let directory = &self.container.directory;
+        sandbox::enclose(directory, Some(self.owner.as_ref().map_or(0, |it| it.gid)))?;
+        let open = || {
+            let sandbox = fs::File::from(self.container.open_sandbox()?);
+            let mode = sandbox.metadata()?.mode() | OPEN_TO_OTHERS;
+            sandbox.set_permissions(Permissions::from_mode(mode))
+        };
+        Ok(open().map_err(failed("set the mode of", directory))?)
     }
 
     /// Looks the command's user up in the image. The task has no more rights than that user.
