@@ -337,7 +337,10 @@ fn evacuate(agent: AgentId, now: Timestamp) -> Reply {
 }
 
 fn deploy(call: &Call<'_>) -> Handled {
-    let found = call.settings().read(&call.body()?)?;
+    let mut found = call.settings().read(&call.body()?)?;
+    found
+        .warnings
+        .extend(found.replaced_users(&call.rights.default_user));
     let unknown = found.unknown_dependencies(call.state);
     let misplaced = found.misplaced_volumes(call.state);
     let outside = found.outside_networks(call.state);

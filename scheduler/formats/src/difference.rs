@@ -34,16 +34,23 @@ pub fn differences(old: &Spec, new: &Spec) -> Vec<String> {
 fn of_image_rules(old: &Spec, new: &Spec) -> Option<&'static str> {
     let rules = |spec: &Spec| {
         let container = spec.task.container.as_ref();
-        container.filter(|it| it.image.is_some()).map(|it| it.rules)
+        container
+            .filter(|it| it.image.is_some())
+            .map(|it| (it.rules, it.docker_defaults))
     };
     match (rules(old)?, rules(new)?) {
-        (ImageRules::Apache, ImageRules::Docker) => Some(
+        ((ImageRules::Apache, _), (ImageRules::Docker, _)) => Some(
             "rules for the image: Apache Mesos -> Docker. Without WORKDIR, the command starts in /, not in \
              $MESOS_SANDBOX, which has fetched files and relative volumes. See docs/run/images.md",
         ),
-        (ImageRules::Docker, ImageRules::Apache) => {
+        ((ImageRules::Docker, _), (ImageRules::Apache, _)) => {
             Some("rules for the image: Docker -> Apache Mesos")
         }
+        ((_, false), (_, true)) => Some(
+            "defaults for the image: as in Docker. Its entry point is process 1, and in a network of its own it gets \
+             no $HOST and $PORT of the agent. See docs/run/images.md",
+        ),
+        ((_, true), (_, false)) => Some("defaults for the image: those of Mesos 1.12"),
         _ => None,
     }
 }
@@ -165,6 +172,7 @@ fn flatten(path: &str, value: &Value, settings: &mut Flat) {
     match (value, duration) {
         (_, Some(duration)) => _ = settings.insert(path.to_owned(), format!("{duration:?}")),
         (Value::Null, _) => {}
+        _ if path == "container.docker_defaults" => {}
         _ if path == "edition" || path.ends_with(".task.edition") => {}
         (Value::Object(entries), _) => {
             for (key, value) in entries {

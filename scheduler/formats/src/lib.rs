@@ -17,6 +17,7 @@ mod field;
 mod finding;
 mod hints;
 pub mod marathon;
+mod replaced_users;
 mod scope;
 mod short;
 mod shown;

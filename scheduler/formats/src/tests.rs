@@ -3,6 +3,7 @@ mod apps;
 mod doubts;
 mod files;
 mod hints;
+mod image_settings;
 mod jobs;
 mod networks;
 mod pods;

@@ -3,7 +3,7 @@
 use model::host_access::{is_in_sandbox, is_remote};
 
 use crate::proxy::SYSTEM_PORTS;
-use crate::spec::{Engine, IpcMode, Task, Volume, VolumeSource};
+use crate::spec::{Engine, File, IpcMode, Task, Ulimit, Volume, VolumeSource};
 
 /// Something on the host that rules can allow.
 pub(super) enum HostAccess<'a> {
@@ -70,6 +70,22 @@ pub(super) fn host_access<'a>(
     // The parent of a pod's container is only its pod.
     if shares_ipc(task) {
         all.push(HostAccess::Privileged("the host's shared memory"));
+    }
+    let ulimits = &task.image_settings.ulimits;
+    if Ulimit::PRIVILEGED
+        .iter()
+        .any(|it| ulimits.contains_key(*it))
+    {
+        all.push(HostAccess::Privileged(
+            "the ulimits msgqueue, nice, rtprio and sigpending",
+        ));
+    }
+    // Docker follows the links that another task of the same user can put into the sandbox.
+    let may_use_docker = identity.image_user.is_none() && task.engine() != Engine::Mesos;
+    if may_use_docker && task.files.iter().any(File::is_mounted) {
+        all.push(HostAccess::Privileged(
+            "a file at an absolute path without `containerizer: mesos`",
+        ));
     }
     // The proxy may have the privilege for these, and listens on each agent.
     let numbers = (task.ports.iter()).flat_map(|it| it.publish.into_iter().chain([it.service]));

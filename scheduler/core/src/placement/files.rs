@@ -4,6 +4,8 @@
 //! the fetcher to write them. Other fetchers fail at that URI, so no task starts without its files.
 //! An upload has a URI of its own.
 
+use std::borrow::Cow;
+
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use imbl::OrdMap;
 use messages::v1::environment::{Variable, variable};
@@ -31,7 +33,7 @@ enum Delivery<'a> {
 
 #[derive(Serialize)]
 struct DeliveredFile<'a> {
-    path: &'a str,
+    path: Cow<'a, str>,
     mode: u32,
     base64: String,
     has_secret: bool,
@@ -56,7 +58,7 @@ pub(super) fn attach(
         filled.map_err(|reason| format!("the file '{}' {reason}", file.path))?;
         room -= content.bytes.len();
         Ok(DeliveredFile {
-            path: &file.path,
+            path: file.sandbox_path(),
             mode: file.mode,
             base64: BASE64_STANDARD.encode(content.bytes),
             has_secret: content.has_secret,
@@ -68,7 +70,7 @@ pub(super) fn attach(
     info.data = Some(serde_json::to_vec(&delivery).unwrap_or_default().into());
     command.uris.extend(files.iter().filter_map(|file| {
         Some(command_info::Uri {
-            output_file: Some(file.path.clone()).filter(|it| it != "."),
+            output_file: Some(file.sandbox_path().into_owned()).filter(|it| it != "."),
             ..file.upload(workload)?.uri()
         })
     }));

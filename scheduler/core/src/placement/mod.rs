@@ -6,6 +6,7 @@ mod constraints;
 mod container;
 mod disks;
 mod files;
+mod image;
 mod pod;
 mod private_network;
 mod room;

@@ -11,7 +11,7 @@ use model::TaskId;
 
 use super::arguments::{split, with_text, with_words};
 use super::container::container_info;
-use super::files;
+use super::{files, image};
 use crate::Name;
 use crate::access::Identity;
 use crate::request::UsedPort;
@@ -76,6 +76,7 @@ pub(crate) fn task_info(parts: &TaskParts<'_>, resources: Vec<v1::Resource>) -> 
         container.rules.mark(&mut info);
     }
     files::attach(parts.name, &spec.task.files, parts.secrets, &mut info);
+    image::apply(parts, &mut info);
     info
 }
 
@@ -296,6 +297,15 @@ impl TaskParts<'_> {
                 info.set_type(health_check::Type::Command);
                 info.command = Some(CommandInfo {
                     value: Some(command.clone()),
+                    ..CommandInfo::default()
+                });
+            }
+            Probe::Program(words) => {
+                info.set_type(health_check::Type::Command);
+                info.command = Some(CommandInfo {
+                    shell: Some(false),
+                    value: words.first().cloned(),
+                    arguments: words.clone(),
                     ..CommandInfo::default()
                 });
             }

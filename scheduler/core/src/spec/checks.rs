@@ -40,6 +40,15 @@ pub enum Probe {
     Tcp(PortRef),
     /// A shell command in the container, which passes with status 0.
     Command(String),
+    /// The same without a shell: a program with its arguments.
+    Program(Vec<String>),
+}
+
+impl Probe {
+    /// Returns whether it runs a command in the container, which only the agent can do.
+    pub const fn is_command(&self) -> bool {
+        matches!(self, Self::Command(_) | Self::Program(_))
+    }
 }
 
 /// The place where a health check runs.

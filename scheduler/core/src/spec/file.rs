@@ -1,4 +1,6 @@
-//! The files that a definition brings into the sandbox of each task.
+//! The files that a definition brings into the sandbox or the image of each task.
+
+use std::borrow::Cow;
 
 use model::uploads::{ArchiveId, Upload};
 use serde::{Deserialize, Serialize};
@@ -11,10 +13,13 @@ pub const MAX_FILES: usize = 100;
 /// Maximum size of a definition's files together, without its uploads. Each kept version has a copy.
 pub const MAX_FILES_BYTES: usize = 128 << 10;
 
+/// The folder in the sandbox from which the files with an absolute path are mounted.
+const MOUNTED_FILES: &str = ".files";
+
 /// A file that exists before the task starts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct File {
-    /// Its path in the sandbox.
+    /// Its path in the sandbox, or an absolute one in the image.
     pub path: String,
     /// Its permission bits.
     pub mode: u32,
@@ -56,6 +61,20 @@ impl File {
                 Upload::new(Some(workload.top_group()), archive.clone()).ok()
             }
             _ => None,
+        }
+    }
+
+    /// Returns whether it is mounted at an absolute path in the image.
+    pub(crate) fn is_mounted(&self) -> bool {
+        self.path.starts_with('/')
+    }
+
+    /// Returns the path in the sandbox to which it is written.
+    pub(crate) fn sandbox_path(&self) -> Cow<'_, str> {
+        if self.is_mounted() {
+            format!("{MOUNTED_FILES}{}", self.path).into()
+        } else {
+            self.path.as_str().into()
         }
     }
 

@@ -33,7 +33,12 @@ impl Task {
         if let Some((all, network)) = parts.as_array_mut().zip(self.private_network.as_ref()) {
             all.push(json!(network));
         }
-        parts
+        // Tasks of earlier releases have none, and keep their fingerprints.
+        if self.image_settings.is_empty() {
+            parts
+        } else {
+            json!([parts, self.image_settings])
+        }
     }
 }
 

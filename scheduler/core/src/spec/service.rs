@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Checker, HealthCheck, Probe, ReadinessCheck};
+use super::{Checker, HealthCheck, ReadinessCheck};
 use crate::Name;
 
 /// A workload whose instances are kept running. The defaults are those of the short form.
@@ -112,7 +112,7 @@ impl Service {
     /// the scheduler can't run commands.
     pub fn agent_check(&self) -> Option<usize> {
         let checks = || self.health_checks.iter();
-        let command = checks().position(|it| matches!(it.probe, Probe::Command(_)));
+        let command = checks().position(|it| it.probe.is_command());
         command.or_else(|| checks().position(|it| it.checker != Checker::Scheduler))
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use model::image_rules::ImageRules;
 use serde::{Deserialize, Serialize};
 
-use super::{DiskChoice, Edition, File, Pod, PrivateNetwork};
+use super::{DiskChoice, Edition, File, ImageSettings, Pod, PrivateNetwork};
 use crate::Name;
 
 /// The template of a workload's tasks.
@@ -33,7 +33,7 @@ pub struct Task {
     pub user: Option<String>,
     /// Files to download into the sandbox.
     pub fetch: Vec<Fetch>,
-    /// Files to write into the sandbox, sorted by their paths.
+    /// Files to write into the sandbox or the image, sorted by their paths.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<File>,
     /// The network of the container.
@@ -72,6 +72,9 @@ pub struct Task {
     /// Settings for the isolators of the Mesos containerizer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub linux: Option<Linux>,
+    /// Options of `docker run` for its image.
+    #[serde(skip_serializing_if = "ImageSettings::is_empty")]
+    pub image_settings: ImageSettings,
     /// The readers that have produced it.
     #[serde(default = "Edition::first", skip_serializing_if = "Edition::is_first")]
     pub edition: Edition,
@@ -141,6 +144,10 @@ pub struct Container {
     /// The rules for its image and volumes: Docker's in the short form.
     #[serde(skip_serializing_if = "ImageRules::is_apache")]
     pub rules: ImageRules,
+    /// Whether the image also has Docker's process 1 and variables, and a host name that lasts as long as its data.
+    /// Like the rules, this changes only with a rollout, so it is `false` in what releases before 1.13 have stored.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub docker_defaults: bool,
 }
 
 /// The filter of system calls and the IPC namespace of a container. The defaults are the agent's.
@@ -330,6 +337,12 @@ impl Task {
     /// Returns the image, if the task has one.
     pub fn image(&self) -> Option<&str> {
         self.container.as_ref()?.image.as_deref()
+    }
+
+    /// Returns its container, if that has an image with Docker's rules.
+    pub fn image_like_docker(&self) -> Option<&Container> {
+        let container = self.container.as_ref();
+        container.filter(|it| it.image.is_some() && it.rules == ImageRules::Docker)
     }
 
     /// Returns the containerizer that runs the task.

@@ -63,7 +63,7 @@ impl Task {
     /// Gives its container the rules of another task's.
     pub fn take_rules(&mut self, other: &Self) {
         if let (Some(own), Some(other)) = (&mut self.container, &other.container) {
-            own.rules = other.rules;
+            (own.rules, own.docker_defaults) = (other.rules, other.docker_defaults);
         }
     }
 

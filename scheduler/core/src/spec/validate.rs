@@ -1,6 +1,7 @@
 //! Checks of a definition.
 
 mod files;
+mod image_settings;
 mod pod;
 
 use std::collections::BTreeSet;
@@ -58,6 +59,7 @@ impl Spec {
             return found.0;
         }
         found.command(&self.task);
+        found.image_settings(&self.task);
         found.resources(&self.task);
         found.pod(self);
         found.networks(&self.task);
@@ -361,7 +363,7 @@ impl Problems {
     fn checks(&mut self, service: &Service, task: &Task) {
         for (index, check) in service.health_checks.iter().enumerate() {
             let path = format!("health_checks/{index}");
-            let is_command = matches!(check.probe, Probe::Command(_));
+            let is_command = check.probe.is_command();
             let runs = !is_command || task.pod.is_some() || service.agent_check() == Some(index);
             self.require(runs, &path, "only one check can be a command");
             self.check_times(&path, check.interval, check.timeout);
@@ -376,6 +378,11 @@ impl Problems {
                 Probe::Command(command) => {
                     let is_valid = check.checker != Checker::Scheduler && !command.is_empty();
                     self.require(is_valid, &path, "needs a command, which runs on the agent");
+                }
+                Probe::Program(words) => {
+                    let has_program = words.first().is_some_and(|it| !it.is_empty());
+                    let is_valid = check.checker != Checker::Scheduler && has_program;
+                    self.require(is_valid, &path, "needs a program, which runs on the agent");
                 }
             }
         }

@@ -7,7 +7,7 @@ use scheduler_core::access::{Client, Rights};
 use scheduler_core::request::{AfterKill, Answer, Change, MoveStep, Refusal, Request};
 use scheduler_core::spec::{
     Container, Engine, EnvValue, Fetch, File, FileContent, Job, Linux, Mount, Pod, PodContainer,
-    Port, Spec, Task, Volume, VolumeSource,
+    Port, Spec, Task, Ulimit, Volume, VolumeSource,
 };
 use scheduler_core::{Groups, Input};
 use serde_json::{Value, json};
@@ -154,6 +154,24 @@ fn each_way_to_the_host_needs_a_rule() {
         (
             web(|it| it.linux.insert(Linux::default()).unconfined = true),
             "seccomp",
+        ),
+        (
+            web(|it| {
+                let limit = Ulimit { soft: 99, hard: 99 };
+                it.image_settings.ulimits.insert("rtprio".into(), limit);
+            }),
+            "rtprio",
+        ),
+        (
+            web(|it| {
+                it.container = docker(|_| {});
+                it.files.push(File {
+                    path: "/etc/a".into(),
+                    mode: File::DEFAULT_MODE,
+                    content: FileContent::Text(String::new()),
+                });
+            }),
+            "`containerizer: mesos`",
         ),
         (pod(|it| it.task.user = Some("root".into())), "users 'root'"),
         (

@@ -1,5 +1,7 @@
 //! Spreading, ports, volumes and secrets.
 
+use std::collections::BTreeSet;
+
 use messages::v1::{TaskInfo, container_info};
 use scheduler_core::request::{Change, Refusal, Request};
 use scheduler_core::spec::{
@@ -183,6 +185,39 @@ fn an_earlier_definition_gets_dockers_rules_only_with_a_rollout() {
         Vec::from_iter(launched.map(|it| ImageRules::of(it.labels.as_ref()))),
         [ImageRules::Apache, ImageRules::Apache, ImageRules::Docker]
     );
+}
+
+#[test]
+fn an_image_keeps_its_host_name_with_its_data_and_gets_no_address_of_the_agent() {
+    for docker_defaults in [false, true] {
+        let mut cluster = Cluster::new(2);
+        let mut spec = database("one", 2);
+        spec.task.network = Network::Bridge;
+        spec.task.ports = vec![Port {
+            container: 5672,
+            ..Port::default()
+        }];
+        spec.task.container = Some(Container {
+            image: Some("rabbitmq".to_owned()),
+            rules: ImageRules::Docker,
+            docker_defaults,
+            ..Container::default()
+        });
+        cluster.deploy(put("shop/My_mq", spec));
+        cluster.deploy(Change::Restart(name("shop/My_mq")));
+        assert_eq!(cluster.launched.len(), 4);
+        let containers = cluster.launched.iter().flat_map(|it| &it.container);
+        let names: BTreeSet<_> = containers.flat_map(|it| &it.hostname).collect();
+        assert_eq!(names.len(), if docker_defaults { 2 } else { 0 });
+        assert!(names.iter().all(|it| it.starts_with("mymq-")), "{names:?}");
+
+        let command = cluster.launched[0].command.as_ref().unwrap();
+        let variables = &command.environment.as_ref().unwrap().variables;
+        let has = ["HOST", "PORT", "PORT0"].map(|name| variables.iter().any(|it| it.name == name));
+        assert_eq!(has, [!docker_defaults, !docker_defaults, true]);
+        // Agents of earlier releases can run it.
+        assert_eq!(command.uris, []);
+    }
 }
 
 #[test]

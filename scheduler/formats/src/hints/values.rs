@@ -82,8 +82,8 @@ fn volume(text: &str) -> Option<String> {
             format!("needs keys: write {{path: {path}, host: {source}{mode}}}")
         }
         Some(path) if source.starts_with(['.', '~']) => format!(
-            "can't mount a path of this machine: put a file into the sandbox with `files: \
-             [{source}]`, or keep data in {{path: {path}, size: 1GB}}"
+            "can't mount a path of this machine: bring a file with `files: \
+             [{{from: {source}, path: {path}}}]`, or keep data in {{path: {path}, size: 1GB}}"
         ),
         _ => format!(
             "needs keys: write {{path: {}, size: 1GB}}",

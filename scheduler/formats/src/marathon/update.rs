@@ -120,6 +120,7 @@ fn keep_short_form(spec: &mut Spec, old: &Workload, is_same: impl Fn(&str) -> bo
     }
     spec.task.take_rules(&old.spec().task);
     spec.task.files.clone_from(&old.spec().task.files);
+    spec.task.image_settings = old.spec().task.image_settings.clone();
     if is_same("healthChecks") {
         new.health_checks.clone_from(&before.health_checks);
     }

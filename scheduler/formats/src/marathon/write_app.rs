@@ -310,6 +310,9 @@ pub fn health_check(check: &HealthCheck) -> Value {
         Probe::Http { port, path, tls } => extended(at(port, scheme(*tls)), json!({"path": path})),
         Probe::Tcp(port) => at(port, "TCP"),
         Probe::Command(command) => json!({"protocol": "COMMAND", "command": {"value": command}}),
+        Probe::Program(words) => {
+            json!({"protocol": "COMMAND", "command": {"value": shell_line(words)}})
+        }
     };
     extended(probe, check_times(check))
 }
@@ -343,4 +346,13 @@ fn readiness_check(check: &ReadinessCheck, task: &Task) -> Value {
         "httpStatusCodesForReady": check.statuses,
         "preserveLastResponse": false,
     })
+}
+
+/// Returns the shell command that runs a program with exactly these words.
+fn shell_line(words: &[String]) -> String {
+    let words: Vec<_> = words
+        .iter()
+        .map(|it| scheduler_core::shell_word(it))
+        .collect();
+    words.join(" ")
 }

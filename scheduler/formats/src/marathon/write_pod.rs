@@ -159,6 +159,7 @@ fn health_check(check: &HealthCheck, pod: &Task) -> Value {
         }
         Probe::Tcp(port) => json!({"tcp": {"endpoint": name(port)}}),
         Probe::Command(command) => json!({"exec": {"command": {"shell": command}}}),
+        Probe::Program(words) => json!({"exec": {"command": {"argv": words}}}),
     };
     extended(probe, write_app::check_times(check))
 }

@@ -2,6 +2,7 @@
 
 mod doubts;
 pub(crate) mod files;
+mod image_settings;
 mod private_network;
 mod service;
 mod task;

@@ -41,7 +41,7 @@ pub(super) fn read(
     let after = field.get("after").gives("dependencies").one_or_more();
     let health_checks = Vec::from_iter(health.iter().map(|it| health_check(it, task)));
     let commands = health.iter().zip(&health_checks);
-    for (check, _) in (commands.filter(|(_, it)| matches!(it.probe, Probe::Command(_)))).skip(1) {
+    for (check, _) in (commands.filter(|(_, it)| it.probe.is_command())).skip(1) {
         check.forbid("only one check can be a command: join the commands with &&");
     }
     let singleton = field.get("singleton");
@@ -101,12 +101,12 @@ fn path(field: &Field<'_>) -> Option<String> {
 fn health_check(check: &Field<'_>, task: &Task) -> HealthCheck {
     let (target, check) = expand(check);
     let (port, tls) = (port(&check.get("port"), task), check.get("tls"));
-    let probe = match (check.get("command").text(), path(&target)) {
+    let probe = match (command_probe(&check.get("command")), path(&target)) {
         (Some(command), _) => {
             for field in [target, check.get("port"), tls] {
                 field.forbid("can't be combined with 'command'");
             }
-            Probe::Command(command)
+            command
         }
         (None, Some(path)) => Probe::Http {
             port,
@@ -127,6 +127,23 @@ fn health_check(check: &Field<'_>, task: &Task) -> HealthCheck {
         delay: Duration::ZERO,
         max_failures: check.get("failures").whole().unwrap_or(CHECK_FAILURES),
     }
+}
+
+/// Reads a shell command, or a program with its arguments.
+fn command_probe(field: &Field<'_>) -> Option<Probe> {
+    if !field.value.is_array() {
+        return field.text().map(Probe::Command);
+    }
+    let words = field.texts();
+    if words
+        .first()
+        .is_some_and(|it| matches!(it.as_str(), "CMD" | "CMD-SHELL"))
+    {
+        field.refuse(
+            "must start with the program: leave out Docker's CMD, or write a text for CMD-SHELL",
+        );
+    }
+    Some(Probe::Program(words))
 }
 
 fn readiness_check(check: &Field<'_>, task: &Task) -> ReadinessCheck {

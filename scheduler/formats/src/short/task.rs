@@ -8,7 +8,7 @@ use scheduler_core::spec::{
     Operator, Port, Resources, Task, Volume, VolumeSource,
 };
 
-use super::files;
+use super::{files, image_settings};
 use crate::constraints;
 use crate::field::{Field, number};
 use crate::marathon::container::{ENGINES, described_port, download, dynamic_port};
@@ -33,8 +33,10 @@ pub(super) fn read(field: &Field<'_>, is_service: bool) -> Task {
     field
         .get("env_file")
         .forbid("names a file on disk, which only `mesos deploy` reads: use 'env'");
+    let command = command(field);
+    check_script(field, &command, &network);
     Task {
-        command: command(field),
+        command,
         container: container(field, &volumes, &network),
         resources: Resources {
             cpus: amount("cpus").number().unwrap_or(usual.cpus),
@@ -60,6 +62,7 @@ pub(super) fn read(field: &Field<'_>, is_service: bool) -> Task {
         constraints,
         accepted_roles: Vec::new(),
         kill_grace: field.get("kill_grace").duration(),
+        image_settings: image_settings::read(field),
         ..Task::default()
     }
 }
@@ -103,6 +106,32 @@ fn command(field: &Field<'_>) -> Command {
     }
 }
 
+/// Warns of a shell command that can't do in an image what was meant.
+fn check_script(field: &Field<'_>, command: &Command, network: &Network) {
+    let (Command::Shell(text), true) = (command, field.has("image")) else {
+        return;
+    };
+    let is_in_name = |it: char| it.is_ascii_alphanumeric() || it == '_';
+    let mut names = text.split('$').skip(1);
+    let uses_host = names.any(|it| {
+        it.trim_start_matches('{')
+            .split(|it| !is_in_name(it))
+            .next()
+            == Some("HOST")
+    });
+    if text.trim_start().starts_with('-') {
+        field.get("command").warn(
+            "is a text, which runs in a shell without the image's entry point: write options for the entry \
+             point as a list, such as [--port, '80']",
+        );
+    } else if uses_host && *network != Network::Host && field.value.pointer("/env/HOST").is_none() {
+        field.get("command").warn(
+            "uses $HOST, which only the image sets in a network of its own: write $MESOS_AGENT_HOST for the \
+             agent's name",
+        );
+    }
+}
+
 fn megabytes(field: &Field<'_>) -> Option<f64> {
     field.parse("megabytes, or a size such as 2GB", size)
 }
@@ -142,6 +171,7 @@ fn container(field: &Field<'_>, volumes: &[Volume], network: &Network) -> Option
     (image.is_some() || engine.is_some() || !volumes.is_empty() || *network != Network::Host).then(
         || Container {
             engine: engine.unwrap_or(usual),
+            docker_defaults: image.is_some(),
             image,
             force_pull: pull.is_on(),
             pull_config: login.name(),

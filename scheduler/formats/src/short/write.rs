@@ -10,8 +10,8 @@ use scheduler_core::spec::{
 };
 use serde_json::{Value, json};
 
-use super::files;
 use super::task::folder_for;
+use super::{files, image_settings};
 use crate::marathon::write_app::extended;
 use crate::scope::Scope;
 use crate::{Settings, chronos, constraints};
@@ -44,7 +44,11 @@ pub(crate) fn write(name: &Name, spec: &Spec) -> Value {
         "private_network": spec.is_member().then_some(true),
         "uses": references(name, spec.uses()),
     });
-    without_blanks(extended(extended(task(&spec.task), note), own))
+    let task = extended(
+        task(&spec.task),
+        image_settings::write(&spec.task.image_settings),
+    );
+    without_blanks(extended(extended(task, note), own))
 }
 
 /// Reads a short form that was written from `spec`.
@@ -192,6 +196,7 @@ fn health(it: &HealthCheck, task: &Task) -> Value {
         }
         Probe::Tcp(port) => json!({"port": port_name(*port, task)}),
         Probe::Command(command) => json!({"command": command}),
+        Probe::Program(words) => json!({"command": words}),
     };
     let times = json!({
         "grace": time(it.grace),

@@ -78,7 +78,10 @@ fn values_of_other_tools_are_translated() {
             "{path: /data, host: /srv, read_only: true}",
         ),
         ("volumes: ['db:/data']", "{path: /data, size: 1GB}"),
-        ("volumes: ['./a:/etc/a']", "`files: [./a]`"),
+        (
+            "volumes: ['./a:/etc/a']",
+            "`files: [{from: ./a, path: /etc/a}]`",
+        ),
         ("env:\n- A=b", "`NAME: VALUE`"),
         ("health: http://localhost:80/up", "write /up"),
         ("health: {port: 80}", "not a number"),

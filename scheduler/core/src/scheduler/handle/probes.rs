@@ -165,7 +165,7 @@ fn next_probe(store: &Store, id: &CheckId, now: Timestamp) -> Option<(ProbeReque
             let request = match &check.probe {
                 Probe::Http { port, path, tls } => request(*port, Some(path), *tls, check.timeout),
                 Probe::Tcp(port) => request(*port, None, false, check.timeout),
-                Probe::Command(_) => None,
+                Probe::Command(_) | Probe::Program(_) => None,
             };
             if health::is_in_grace(check, &instance, index, now) {
                 return Some((request?, check.interval.min(STARTUP_INTERVAL)));

@@ -38,7 +38,12 @@ fn path_problem(file: &File, task: &Task) -> Option<String> {
             "needs a path of at most {MAX_PATH_BYTES} bytes, without control characters"
         ));
     }
-    if path.starts_with('/') || path.split('/').any(|it| it == "..") {
+    if file.is_mounted() && task.image_like_docker().is_none() {
+        return Some(format!(
+            "'{path}' leads out of the sandbox: only a task with an 'image' can have files at absolute paths"
+        ));
+    }
+    if path.split('/').any(|it| it == "..") {
         return Some(format!(
             "'{path}' leads out of the sandbox: use a relative path without '..', and 'from' for \
              the place on this machine"
@@ -54,20 +59,28 @@ fn path_problem(file: &File, task: &Task) -> Option<String> {
             "could overwrite the volume '{volume}': give this large folder a path of its own"
         ));
     }
-    if path.split('/').any(|it| matches!(it, "" | ".")) {
+    let written = file.sandbox_path();
+    if written.split('/').any(|it| matches!(it, "" | ".")) {
         return Some(format!("'{path}' is not the path of a file"));
     }
-    let overlaps = |other: &&str| {
-        let (own, other) = (Path::new(path), Path::new(other.trim_start_matches("./")));
+    let overlaps = |other: &str| {
+        let (own, other) = (
+            Path::new(&*written),
+            Path::new(other.trim_start_matches("./")),
+        );
         own.starts_with(other) || other.starts_with(own)
     };
     let earlier = task.files.iter().take_while(|it| !std::ptr::eq(*it, file));
     // Later files may lie in an uploaded folder.
     let earlier = earlier.filter(|it| !it.is_upload() || it.path == *path);
-    let mut taken = (earlier.map(|it| it.path.as_str()))
-        .chain(task.volumes.iter().map(|it| it.path.as_str()))
-        .chain(OUTPUT_FILES);
-    let other = taken.find(overlaps)?;
+    let earlier = earlier.filter(|it| overlaps(&it.sandbox_path()));
+    let volumes = task.volumes.iter().map(|it| it.path.as_str());
+    // As in Docker, a mounted file may lie in a volume.
+    let is_hidden = |volume: &str| file.is_mounted() && Path::new(volume).starts_with(path);
+    let others = volumes
+        .chain(OUTPUT_FILES)
+        .filter(|it| overlaps(it) || is_hidden(it));
+    let other = earlier.map(|it| it.path.as_str()).chain(others).next()?;
     Some(format!(
         "'{path}' collides with '{other}', which is another file, a volume or the task's output"
     ))

@@ -1,0 +1,185 @@
+//! Makes a task's image start as with `docker run`, in either containerizer.
+//!
+//! Settings travel in the fields of Mesos' protocol. For those without one, Docker gets parameters, and the Mesos
+//! containerizer a label.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+
+use messages::v1::linux_info::IpcMode;
+use messages::v1::r_limit_info::RLimit;
+use messages::v1::volume::Mode;
+use messages::v1::{self, ContainerInfo, TaskInfo, command_info};
+use serde::Serialize;
+
+use super::task_info::TaskParts;
+use crate::spec::{
+    Command, ImageSettings, Network, Probe, Tmpfs, Ulimit, Volume, VolumeSource, stable_hash,
+};
+
+/// The label with [`AgentSettings`].
+const LABEL: &str = "image_settings";
+
+/// A URI that agents since 1.13 leave out. Earlier ones fail at it, so no task starts without its settings.
+const REQUIREMENT_URI: &str = "/this-task-needs-an-agent-of-mesos-1.13-or-later";
+
+/// Maximum length of the part of a host name that comes from the workload's name.
+const MAX_NAME_CHARS: usize = 40;
+
+/// The settings as the Mesos containerizer reads them.
+#[derive(Serialize)]
+struct AgentSettings<'a> {
+    is_process_1: bool,
+    keeps_user: bool,
+    read_only: bool,
+    tmpfs: &'a BTreeMap<String, Tmpfs>,
+}
+
+/// Completes a task that has its files, if it has an image with Docker's rules.
+pub(super) fn apply(parts: &TaskParts<'_>, info: &mut TaskInfo) {
+    let (task, settings) = (parts.task(), &parts.task().image_settings);
+    let (Some(image), Some(container), Some(command)) = (
+        task.image_like_docker(),
+        &mut info.container,
+        &mut info.command,
+    ) else {
+        return;
+    };
+    container.hostname.clone_from(&settings.hostname);
+    if image.docker_defaults && task.network != Network::Host {
+        remove_addresses(parts, command);
+        container.hostname = container
+            .hostname
+            .take()
+            .or_else(|| lasting_hostname(parts));
+    }
+    add_limits(settings, container);
+    let mode = if settings.read_only {
+        Mode::Ro
+    } else {
+        Mode::Rw
+    };
+    let mounted = task.files.iter().filter(|it| it.is_mounted());
+    container.volumes.extend(mounted.map(|file| v1::Volume {
+        mode: mode.into(),
+        container_path: file.path.clone(),
+        host_path: Some(file.sandbox_path().into_owned()),
+        ..v1::Volume::default()
+    }));
+    if let Some(docker) = &mut container.docker {
+        docker.parameters.extend(parameters(settings));
+    }
+    let mut checks = parts.revision.spec.health_checks().iter();
+    if !settings.is_empty() || checks.any(|it| matches!(it.probe, Probe::Program(_))) {
+        let requirement = command_info::Uri {
+            value: REQUIREMENT_URI.to_owned(),
+            ..command_info::Uri::default()
+        };
+        command.uris.insert(0, requirement);
+    }
+    // No image's author has written a shell command, and as process 1 its programs would ignore SIGTERM.
+    let is_as_written = image.docker_defaults && !matches!(task.command, Command::Shell(_));
+    let for_agent = AgentSettings {
+        is_process_1: settings.init.map_or(is_as_written, |init| !init),
+        keeps_user: image.docker_defaults,
+        read_only: settings.read_only,
+        tmpfs: &settings.tmpfs,
+    };
+    if image.docker_defaults || !settings.is_empty() {
+        info.labels.get_or_insert_default().labels.push(v1::Label {
+            key: LABEL.to_owned(),
+            value: serde_json::to_string(&for_agent).ok(),
+        });
+    }
+}
+
+/// Takes Marathon's `HOST` and `PORT` from a container with its own network. Many images listen on these two, and the
+/// agent's address and port don't exist there.
+fn remove_addresses(parts: &TaskParts<'_>, command: &mut v1::CommandInfo) {
+    let task = parts.task();
+    let is_chosen = |name: &str| {
+        task.env.contains_key(name) || parts.run.is_some_and(|run| run.env.contains_key(name))
+    };
+    let is_mapped = task.ports.first().is_some_and(|it| it.container != 0);
+    let variables = &mut command.environment.get_or_insert_default().variables;
+    variables.retain(|it| match it.name.as_str() {
+        "HOST" => is_chosen("HOST"),
+        "PORT" => is_chosen("PORT") || !is_mapped,
+        _ => true,
+    });
+    let agent = v1::environment::Variable {
+        name: "MESOS_AGENT_HOST".to_owned(),
+        value: Some(parts.instance.agent.host.clone()),
+        ..v1::environment::Variable::default()
+    };
+    // First, so that `env` can replace it.
+    variables.insert(0, agent);
+}
+
+/// Returns a host name that stays with a task's data, if it has any. RabbitMQ, for one, finds its data by that name.
+fn lasting_hostname(parts: &TaskParts<'_>) -> Option<String> {
+    let task = parts.task();
+    let is_on_host = |it: &Volume| {
+        !it.read_only && matches!(&it.source, VolumeSource::Host(path) if path.starts_with('/'))
+    };
+    let place = match &task.network {
+        // Docker gives it the other container's name.
+        Network::Named(name) if name.starts_with("container:") => return None,
+        // An instance keeps its ID when its volumes move.
+        _ if task.has_persistent_volumes() => parts.instance.id.as_str(),
+        _ if task.volumes.iter().any(is_on_host) => &parts.instance.agent.host,
+        _ => return None,
+    };
+    let last = parts.name.as_str().rsplit('/').next().unwrap_or_default();
+    let letters = last.chars().filter(char::is_ascii_alphanumeric);
+    let name: String = letters.take(MAX_NAME_CHARS).collect();
+    let name = format!("{}-{:08x}", name.to_lowercase(), stable_hash(place) >> 32);
+    Some(name.trim_start_matches('-').to_owned())
+}
+
+fn add_limits(settings: &ImageSettings, container: &mut ContainerInfo) {
+    if let Some(megabytes) = settings.shm_megabytes {
+        let linux = container.linux_info.get_or_insert_default();
+        linux.set_ipc_mode(IpcMode::Private);
+        linux.shm_size = Some(megabytes);
+    }
+    for (name, limit) in &settings.ulimits {
+        // The protocol has no values for a limit that is infinite.
+        let is_finite = limit.soft != Ulimit::UNLIMITED;
+        container
+            .rlimit_info
+            .get_or_insert_default()
+            .rlimits
+            .push(RLimit {
+                r#type: Ulimit::kind(name).map(Into::into),
+                soft: is_finite.then_some(limit.soft),
+                hard: is_finite.then_some(limit.hard),
+            });
+    }
+}
+
+/// Returns the options of `docker run` for the settings without a field.
+fn parameters(settings: &ImageSettings) -> impl Iterator<Item = v1::Parameter> {
+    let init = settings.init.map(|it| ("init", it.to_string()));
+    let read_only = settings.read_only.then(|| ("read-only", "true".to_owned()));
+    let tmpfs = settings.tmpfs.iter();
+    let tmpfs = tmpfs.map(|(path, options)| ("tmpfs", tmpfs_option(path, options)));
+    let all = init.into_iter().chain(read_only).chain(tmpfs);
+    all.map(|(key, value)| v1::Parameter {
+        key: key.to_owned(),
+        value,
+    })
+}
+
+fn tmpfs_option(path: &str, tmpfs: &Tmpfs) -> String {
+    let exec = if tmpfs.exec { "exec" } else { "noexec" };
+    let mut text = format!("{path}:{exec},uid={},gid={}", tmpfs.uid, tmpfs.gid);
+    // Writing to a text can't fail.
+    if let Some(megabytes) = tmpfs.megabytes {
+        let _ = write!(text, ",size={megabytes}m");
+    }
+    if let Some(mode) = tmpfs.mode {
+        let _ = write!(text, ",mode={mode:o}");
+    }
+    text
+}
