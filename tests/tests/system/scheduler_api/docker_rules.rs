@@ -1,4 +1,4 @@
-//! One image behaves one way: each case of a table runs by `docker run --init`, and in the short form with Docker and
+//! One image behaves one way: each case of a table runs by `docker run`, and in the short form with Docker and
 //! with the Mesos containerizer.
 
 mod bare;
@@ -23,6 +23,8 @@ use super::{assert_has, mesos_at, run, subscribed};
 
 /// Stands for Docker without Mesos.
 const BARE: &str = "bare";
+/// Stands for the Mesos containerizer with a task that is not root, as those of a team are.
+const MEMBER: &str = "member";
 /// Number of tasks that run at the same time.
 const PARALLEL_TASKS: usize = 6;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -76,7 +78,7 @@ impl Site<'_> {
     }
 
     /// Runs a case, and stops it if it prints `ready`. Returns its output with its end, and the scheduler's words.
-    /// `containerizer` may be [`BARE`].
+    /// `containerizer` may be [`BARE`] or [`MEMBER`].
     fn run(&self, case: &Case, containerizer: &str) -> (String, String) {
         let name = format!("{}-{containerizer}", case.name);
         let host = self.folder.join(&name);
@@ -92,6 +94,7 @@ impl Site<'_> {
         // Only services can have persistent volumes.
         let is_service = keys.contains("size:");
         let kind = if is_service { "service" } else { "job" };
+        let containerizer = containerizer.replace(MEMBER, "mesos");
         let definition = format!(
             "{{{kind}: {name}, image: {}, containerizer: {containerizer}, mem: 64, {keys}}}",
             case.name
@@ -160,29 +163,37 @@ fn images_behave_alike_with_docker_and_without() {
     let load = ["load", "--input", archive.to_str().unwrap()];
     cluster.engine.docker(&load);
     let (ip, master) = (cluster.ip(), tests::cluster::address(&cluster.master));
-    let scheduler = Process::start(
-        (cluster.host().command(program("mesos-scheduler")))
-            .args([format!("--ip={ip}"), format!("--hostname={ip}")])
-            .arg(format!("--master={master}"))
-            .arg(format!("--work_dir={}/scheduler", folder.path().display())),
-    );
-    let site = Site {
+    let schedulers = ["root", "nobody"].map(|user| {
+        Process::start(
+            (cluster.host().command(program("mesos-scheduler")))
+                .args([format!("--ip={ip}"), format!("--hostname={ip}")])
+                .args(["--port=0", &format!("--master={master}")])
+                .args([format!("--user={user}"), format!("--name={user}")])
+                .arg(format!("--work_dir={}/{user}", folder.path().display())),
+        )
+    });
+    let [of_root, of_member] = schedulers.each_ref().map(|scheduler| Site {
         cluster: &cluster,
-        scheduler: subscribed(&scheduler),
+        scheduler: subscribed(scheduler),
         folder: folder.path(),
-    };
+    });
 
     let runs = cases.iter().flat_map(|case| {
         let in_mesos = case.difference.map_or(case.expected, |it| it.0);
-        let in_docker = case.without_init.unwrap_or(case.expected);
         let bare = (!case.needs_mesos).then_some((case, BARE, case.expected));
         bare.into_iter()
-            .chain([(case, "docker", in_docker), (case, "mesos", in_mesos)])
+            .chain([(case, "docker", case.expected), (case, "mesos", in_mesos)])
+            .chain(case.for_member.map(|expected| (case, MEMBER, expected)))
     });
     let (runs, wrong) = (Mutex::new(runs), Mutex::new(Vec::new()));
     let next = || runs.lock().unwrap().next();
     let work = || {
         while let Some((case, containerizer, expected)) = next() {
+            let site = if containerizer == MEMBER {
+                &of_member
+            } else {
+                &of_root
+            };
             let (found, message) = site.run(case, containerizer);
             let start = expected.strip_suffix('*');
             if !start.map_or(found == expected, |it| found.starts_with(it)) {
@@ -197,9 +208,36 @@ fn images_behave_alike_with_docker_and_without() {
     let wrong = wrong.into_inner().unwrap();
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 
+    for (site, containerizer) in [(&of_root, "docker"), (&of_member, "mesos")] {
+        checks_and_sessions_are_beside_the_task(site, containerizer);
+    }
     let with_arguments = "run --image=entrypoint-and-cmd -- other";
     let output = cluster.on_host(|| run(&mut mesos_at(master), 0, with_arguments, ""));
     assert_has(&output, "entry other");
+}
+
+/// The check passes only among the task's processes, and only with exactly its words.
+fn checks_and_sessions_are_beside_the_task(site: &Site<'_>, containerizer: &str) {
+    let name = format!("checked-{containerizer}");
+    site.call("PUT", "/v1/secrets/word", "sesame");
+    let definition = json!({
+        "service": name, "image": "default-signal", "containerizer": containerizer, "mem": 64,
+        "env": {"WORD": {"secret": "word"}},
+        "health": {"command": ["sh", "-c", "kill -0 $(pidof sleep) && test $0 = 'a;b'", "a;b"], "interval": 0.1},
+    });
+    site.call("POST", "/v1/workloads", &definition.to_string());
+    let id = poll(&name, || {
+        let app = site.call("GET", &format!("/v2/apps/{name}"), "");
+        let id = app["app"]["tasks"][0]["id"].as_str()?.to_owned();
+        (app["app"]["tasksHealthy"] == 1).then_some(id)
+    });
+    let master = tests::cluster::address(&site.cluster.master);
+    let (exec, script) = (
+        format!("exec {id} sh"),
+        "kill -0 $(pidof sleep) && echo $WORD $(cat /proc/1/comm)",
+    );
+    let output = (site.cluster).on_host(|| run(&mut mesos_at(master), 0, &exec, script));
+    assert_has(&output, "sesame sh");
 }
 
 #[test]

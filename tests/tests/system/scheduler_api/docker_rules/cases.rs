@@ -1,4 +1,4 @@
-//! Small images and definitions, each with what `docker run --init` makes of it.
+//! Small images and definitions, each with what `docker run` makes of it.
 
 use serde_json::{Value, json};
 use tests::images::Layer;
@@ -15,8 +15,8 @@ pub(super) struct Case {
     pub(super) expected: &'static str,
     /// The other result of the Mesos containerizer, and its row in `docs/run/images.md`.
     pub(super) difference: Option<(&'static str, &'static str)>,
-    /// The other result of the Docker containerizer, whose process 1 is the main process.
-    pub(super) without_init: Option<&'static str>,
+    /// The result for a task that is not root, as those of a team are, if the case also runs as one.
+    pub(super) for_member: Option<&'static str>,
     /// Whether it is about a sandbox or a reserved volume. `expected` is then the result of the Docker containerizer.
     pub(super) needs_mesos: bool,
 }
@@ -27,12 +27,14 @@ impl Case {
         Self { difference, ..self }
     }
 
-    fn without_init(self, result: &'static str) -> Self {
-        let without_init = Some(result);
-        Self {
-            without_init,
-            ..self
-        }
+    fn also_for_member(self) -> Self {
+        let result = self.expected;
+        self.but_for_member(result)
+    }
+
+    fn but_for_member(self, result: &'static str) -> Self {
+        let for_member = Some(result);
+        Self { for_member, ..self }
     }
 
     fn needs_mesos(self) -> Self {
@@ -52,7 +54,7 @@ fn case(name: &'static str, image: Value, keys: &'static str, expected: &'static
         keys,
         expected,
         difference: None,
-        without_init: None,
+        for_member: None,
     }
 }
 
@@ -103,7 +105,11 @@ pub(super) fn cases() -> Vec<Case> {
     let cmd = || json!({"Cmd": ["echo", "default"]});
     let user = |name: &str| script(IDS, json!({"User": name}));
     let in_folder = |text: &str, folder: &str| script(text, json!({"WorkingDir": folder}));
+    let listening = || script("echo $HOST:$PORT", json!({"Env": ["HOST=0.0.0.0", "PORT=3000"]}));
     vec![
+        // First, since it takes longest. An agent gives other tasks 5 seconds.
+        case("time-to-stop", waiting("trap 'sleep 6; echo saved; exit' TERM", json!({})), "", "ready saved -> killed"),
+
         // The command.
         case("cmd", cmd(), "", "default -> finished"),
         case("list-replaces-cmd", cmd(), "command: [sh, -c, exit 7]", "-> failed 7"),
@@ -119,7 +125,8 @@ pub(super) fn cases() -> Vec<Case> {
         case("nothing-to-run", json!({}), "", "-> failed"),
         case("missing-program", json!({"Cmd": ["missing"]}), "", "-> failed"),
         case("path-of-image", json!({"Cmd": ["tool"], "Env": ["PATH=/opt"]}), "", "tool -> finished"),
-        case("no-interpreter", json!({"Cmd": ["/no-interpreter"]}), "", "script -> finished").without_init("-> failed *"),
+        case("no-interpreter", json!({"Cmd": ["/no-interpreter"]}), "", "-> failed *")
+            .but("script -> finished", "a script without `#!`"),
         case("many-quotes", json!({"Cmd": ["sh", "-c", "echo ${#0}", "\"".repeat(70_000)]}), "", "70000 -> finished"),
 
         // The working directory.
@@ -137,8 +144,14 @@ pub(super) fn cases() -> Vec<Case> {
              "files: {path: app.conf, text: own}, volumes: [{path: /etc/app.conf, host: app.conf}]", "own -> finished"),
         case("files-for-user-of-image", script("cat $MESOS_SANDBOX/a/b", json!({"User": "app"})),
              "files: {path: a/b, text: own}", "own -> finished"),
+        case("files-after-root", plain("su app -c 'cat $MESOS_SANDBOX/a/b /etc/app/c'"),
+             "files: [{path: a/b, text: 'own '}, {path: /etc/app/c, text: mounted}]", "own mounted -> finished").also_for_member(),
 
         // Variables and names.
+        case("address-of-image", listening(), "network: bridge, ports: [{container: 3000}]", "0.0.0.0:3000 -> finished"),
+        case("no-address", plain("echo $HOST:$PORT"), "network: bridge, ports: [{container: 3000}]", ": -> finished"),
+        case("own-hostname", plain("hostname; cat /etc/hostname; echo $HOSTNAME"), "hostname: mq", "mq mq mq -> finished").also_for_member(),
+        case("own-hostname-in-bridge", plain("hostname; grep -cw mq /etc/hosts"), "hostname: mq, network: bridge", "mq 1 -> finished"),
         case("variables", script("echo $A $B $PATH", json!({"Env": ["A=1=2", "B=image"]})), "env: {B: own}",
              "1=2 own /usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin -> finished"),
         case("home-of-image", script("echo $HOME", json!({"Env": ["HOME=/h"]})), "", "/h -> finished"),
@@ -160,6 +173,10 @@ pub(super) fn cases() -> Vec<Case> {
         case("own-root", user("app"), "user: 0", "0 0 10 /root -> finished"),
         case("own-missing-user", user(""), "user: daemon", "-> failed"),
         case("own-user-fetches", plain("stat -c %u $MESOS_SANDBOX/passwd"), "user: 4711, fetch: /etc/passwd", "4711 -> finished"),
+        case("user-beside-public-file", plain("id -u"), "volumes: [{path: /f, host: /etc/passwd, read_only: true}]", "0 -> finished")
+            .also_for_member(),
+        case("user-beside-host-folder", plain("id -u"), "volumes: [{path: /v, host: HOST, read_only: true}]", "0 -> finished")
+            .but_for_member("65534 -> finished"),
         case("root-by-number", user(""), "user: '0:2345'", "0 2345 /root -> finished").but("-> failed", "`user`"),
 
         // The network and other namespaces.
@@ -167,8 +184,30 @@ pub(super) fn cases() -> Vec<Case> {
         case("low-port-of-host", script("httpd -p 80", json!({"User": "app"})), "", "-> failed 1"),
         case("own-processes", plain("ps | grep -c '[m]esos-master'"), "", "0 -> failed 1"),
         case("signal-to-process-1", plain("trap 'echo HUP; exit 0' HUP; sleep 1000 & kill -HUP 1; wait"), "", "HUP -> finished"),
-        case("first-process", plain("test $$ = 1"), "", "-> failed 1").without_init("-> finished"),
+        case("first-process", plain("echo $$ $(cat /proc/1/comm) > /proc/1/fd/1; true"), "", "1 sh -> finished").also_for_member(),
+        case("first-process-of-user", script("echo $$", json!({"User": "app"})), "", "1 -> finished").also_for_member(),
+        case("first-process-kills-all", plain("sleep 1000 & kill -KILL -1; kill 1; wait; exit 3"), "", "-> failed 3"),
+        case("init", plain("test $$ = 1"), "init: true", "-> failed 1"),
+        case("shell-command", cmd(), "command: test $$ = 1", "-> finished").but("-> failed 1", "process 1"),
+        case("shell-command-without-init", cmd(), "command: test $$ = 1, init: false", "-> finished"),
+        case("ping", plain("ping -qc 1 127.0.0.1 | grep -c '1 packets received'"), "network: bridge", "1 -> finished").also_for_member(),
+        case("forged-frames", plain("arping -qDc 1 -w 1 -I eth0 127.0.0.9 2>&1 | grep -ci 'permi'; true"), "network: bridge", "0 -> finished")
+            .but_for_member("1 -> finished"),
         case("shared-memory", plain("df -k /dev/shm | grep -c ' 65536 '"), "", "1 -> finished").but("0 -> failed 1", "`/dev/shm`"),
+
+        // The options of `docker run`.
+        case("shm-size", plain("df -k /dev/shm | grep -c ' 8192 '"), "shm_size: 8", "1 -> finished").also_for_member(),
+        case("ulimits", plain("ulimit -Sn; ulimit -Hn; ulimit -Hc"), "ulimits: {nofile: {soft: 500, hard: 900}, core: 0}",
+             "500 900 0 -> finished").also_for_member(),
+        case("tmpfs", plain("stat -c %a /new /tmp; ls /opt; cp /bin/busybox /new/true; /new/true || echo noexec"),
+             "tmpfs: [/new, /tmp, /opt]", "1777 1777 noexec -> finished").also_for_member(),
+        case("tmpfs-options", plain("stat -c %a:%u:%g /new; df -k /new | grep -c ' 8192 '; cp /bin/busybox /new/true; /new/true"),
+             "tmpfs: {path: /new, size: 8, mode: 750, uid: 7, gid: 8, exec: true}", "750:7:8 1 -> finished"),
+        case("file-in-tmpfs", script("cat /opt/a/b", json!({"User": "app"})), "tmpfs: /opt, files: {path: /opt/a/b, text: own}",
+             "own -> finished").also_for_member(),
+        case("read-only", plain("for it in /new /etc/hosts /tmp/new /dev/shm/new /v/new; do touch $it && echo $it; done"),
+             "read_only: true, tmpfs: /tmp, volumes: [{path: /v, host: HOST}]", "/tmp/new /dev/shm/new /v/new -> finished"),
+        case("read-only-image", plain("touch /new"), "read_only: true", "-> failed 1").also_for_member(),
 
         // The kernel.
         case("capabilities", plain(CAPABILITIES), "", "00000000a80425fb 00000000a80425fb -> finished"),
@@ -185,8 +224,8 @@ pub(super) fn cases() -> Vec<Case> {
         case("links", plain("for it in /etc/mtab /dev/fd /dev/ptmx; do readlink $it; done"), "",
              "/proc/mounts /proc/self/fd pts/ptmx -> finished"),
         case("masked-paths", plain("cat /proc/keys /proc/timer_list /proc/kcore; ls /sys/firmware /proc/acpi | grep -v :$; true"),
-             "", "-> finished"),
-        case("kernel-settings", plain("true >> /proc/sys/kernel/domainname"), "", "-> failed 1"),
+             "", "-> finished").also_for_member(),
+        case("kernel-settings", plain("true >> /proc/sys/kernel/domainname"), "", "-> failed 1").also_for_member(),
 
         // The end.
         case("default-signal", stopped_by(""), "", "ready TERM -> killed"),
