@@ -100,7 +100,9 @@ fn remove_addresses(parts: &TaskParts<'_>, command: &mut v1::CommandInfo) {
     let is_chosen = |name: &str| {
         task.env.contains_key(name) || parts.run.is_some_and(|run| run.env.contains_key(name))
     };
-    let is_mapped = task.ports.first().is_some_and(|it| it.container != 0);
+    // In a private network, `PORT` is the container's own. A shell command may ask for it.
+    let is_asked_for = task.private_network.is_some() && matches!(task.command, Command::Shell(_));
+    let is_mapped = !is_asked_for && task.ports.first().is_some_and(|it| it.container != 0);
     let variables = &mut command.environment.get_or_insert_default().variables;
     variables.retain(|it| match it.name.as_str() {
         "HOST" => is_chosen("HOST"),

@@ -34,7 +34,7 @@ pub(super) fn read(field: &Field<'_>, is_service: bool) -> Task {
         .get("env_file")
         .forbid("names a file on disk, which only `mesos deploy` reads: use 'env'");
     let command = command(field);
-    check_script(field, &command, &network);
+    check_script(field, &command, &network, &ports);
     Task {
         command,
         container: container(field, &volumes, &network),
@@ -107,28 +107,31 @@ fn command(field: &Field<'_>) -> Command {
 }
 
 /// Warns of a shell command that can't do in an image what was meant.
-fn check_script(field: &Field<'_>, command: &Command, network: &Network) {
+fn check_script(field: &Field<'_>, command: &Command, network: &Network, ports: &[Port]) {
     let (Command::Shell(text), true) = (command, field.has("image")) else {
         return;
     };
-    let is_in_name = |it: char| it.is_ascii_alphanumeric() || it == '_';
-    let mut names = text.split('$').skip(1);
-    let uses_host = names.any(|it| {
-        it.trim_start_matches('{')
-            .split(|it| !is_in_name(it))
-            .next()
-            == Some("HOST")
-    });
+    let warn = |message: &str| field.get("command").warn(message);
     if text.trim_start().starts_with('-') {
-        field.get("command").warn(
+        warn(
             "is a text, which runs in a shell without the image's entry point: write options for the entry \
              point as a list, such as [--port, '80']",
         );
-    } else if uses_host && *network != Network::Host && field.value.pointer("/env/HOST").is_none() {
-        field.get("command").warn(
-            "uses $HOST, which only the image sets in a network of its own: write $MESOS_AGENT_HOST for the \
-             agent's name",
-        );
+    }
+    let is_in_name = |it: char| it.is_ascii_alphanumeric() || it == '_';
+    let names = text.split('$').skip(1).map(|it| it.trim_start_matches('{'));
+    let names = names.filter_map(|it| it.split(|it| !is_in_name(it)).next());
+    let is_private = field.get("private_network").is_on();
+    let is_mapped = ports.first().is_some_and(|it| it.container != 0);
+    for name in names.filter(|it| field.value.pointer(&format!("/env/{it}")).is_none()) {
+        let of_agent = match name {
+            "HOST" if is_private || *network != Network::Host => "MESOS_AGENT_HOST",
+            "PORT" if is_mapped && !is_private => "PORT0",
+            _ => continue,
+        };
+        warn(&format!(
+            "uses ${name}, which only the image sets in a network of its own: write ${of_agent} for the agent's"
+        ));
     }
 }
 

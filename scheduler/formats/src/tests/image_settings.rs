@@ -101,6 +101,10 @@ fn what_an_image_will_not_get_is_named() {
             Some("$MESOS_AGENT_HOST"),
         ),
         ("command: a $HOSTNAME\nnetwork: bridge".to_owned(), None),
+        (
+            "command: a $PORT\nports: [{container: 80}]".to_owned(),
+            Some("$PORT0"),
+        ),
         (host("/srv/www"), Some("but as 'nobody'")),
         (host("/srv/www") + "\nuser: root", None),
         (host("/etc/localtime"), None),
