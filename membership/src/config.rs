@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use client::settings::{MASTER_PORT, masters};
 use daemon::host_secret::{hash, hex};
+use group_network::probe;
 use serde_json::json;
 
 use crate::cluster::Cluster;
@@ -134,6 +135,7 @@ pub fn recommended(machine: &Machine) -> Vec<File> {
                 ("jwt_secret_key", &kept("executor_key")),
                 ("machine_name", machine.name.as_deref().unwrap_or("auto")),
                 ("master", &master),
+                ("network_probe_port", &probe::PORT.to_string()),
                 ("work_dir", WORK_DIR),
             ],
         );
