@@ -242,6 +242,10 @@ impl AgentMachine {
         let mut options = agent::Options::read(&flags, |_| None, &agent::Machine::default())?;
         options.core.command_executor = Ok(PathBuf::from("/sim/mesos-executor"));
         options.core.boot_id.clone_from(&self.boot_id);
+        let site = scene.site.as_ref().filter(|it| it.plan.has_networks());
+        if site.is_some() {
+            options.core.missing_abilities.clear();
+        }
         let ports = agent::Ports {
             containerizer: Arc::new(self.containerizer.clone()),
             detector: scene.detector(&host),
@@ -253,6 +257,7 @@ impl AgentMachine {
             limits: limits(),
         };
         let mut running = agent::start(options, ports, surroundings).await?;
+        site.inspect(|it| it.start_router(self.number, &running.node, scene));
         let machine = Machine {
             node: running.node.clone(),
             containerizer: self.containerizer.clone(),

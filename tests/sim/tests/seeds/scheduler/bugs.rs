@@ -181,7 +181,7 @@ fn forgets_its_runs(seam: Seam<'_>, memory: &mut Memory) -> Fate {
 }
 
 /// Changes a value in each record that has it.
-fn misstore(seam: Seam<'_>, pointer: &str, change: impl Fn(&mut Value)) -> Fate {
+pub(super) fn misstore(seam: Seam<'_>, pointer: &str, change: impl Fn(&mut Value)) -> Fate {
     if let Seam::Records(writes) = seam {
         for bytes in writes.iter_mut().filter_map(|it| it.value.as_mut()) {
             let mut record: Value = serde_json::from_slice(bytes).unwrap_or_default();

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use group_network::{GroupName, List};
 use messages::v1::{Resource, TaskInfo};
 use model::Resources;
 use model::ids::{AgentId, TaskId};
@@ -88,6 +89,8 @@ pub enum Fact {
     ProxyEnded(TaskId),
     /// A proxy has taken new lists.
     Routed(TaskId, BTreeMap<u16, Vec<Address>>),
+    /// An agent has taken a group's list, or has dropped it.
+    Listed(usize, GroupName, Option<List>),
     /// The operator has copied the scheduler's state.
     Exported,
     /// The operator has stopped the schedulers, and has put that copy in the place of their state.

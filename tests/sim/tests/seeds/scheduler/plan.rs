@@ -2,6 +2,7 @@
 
 mod late_work;
 mod moving;
+mod networks;
 mod resuming;
 mod sharing;
 
@@ -541,6 +542,7 @@ fn service(form: Form, layout: Layout, checks: Checks) -> Service {
         canary: 0,
         publish: Publish::None,
         uses: false,
+        is_private: false,
     }
 }
 

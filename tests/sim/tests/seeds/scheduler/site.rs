@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use group_network::{GroupName, List};
 use model::ids::TaskId;
 use runtime::Node;
 use scheduler_core::backend::Backend;
@@ -19,7 +20,7 @@ use super::facts::Fact;
 use super::plan::Plan;
 use super::store::Disk;
 use super::workloads::Program;
-use super::{executor, host, operator, rivals};
+use super::{executor, host, operator, rivals, router};
 use crate::events::Event;
 use crate::faults::{self, Kind};
 use crate::hosts::Scene;
@@ -46,6 +47,10 @@ struct Shared {
     lost_memory: BTreeMap<usize, u32>,
     /// Time until which launches fail, by agent.
     broken: BTreeMap<usize, Duration>,
+    /// The lists of private networks on each agent's disk.
+    lists: BTreeMap<usize, router::Lists>,
+    /// The number of actors for those lists that have started.
+    routers: u64,
     /// The tasks that have passed a check.
     patients: BTreeMap<TaskId, Patient>,
 }
@@ -120,6 +125,26 @@ impl Site {
 
     pub fn start_executor(&self, agent: usize, launch: Launch, node: &Node, scene: &Scene) {
         executor::start(agent, launch, node, self.clone(), scene.observer.clone());
+    }
+
+    pub fn start_router(&self, agent: usize, node: &Node, scene: &Scene) {
+        let life = {
+            let mut shared = self.shared();
+            shared.routers += 1;
+            shared.routers
+        };
+        router::start(agent, life, node, self, scene);
+    }
+
+    pub fn lists(&self, agent: usize) -> router::Lists {
+        self.shared().lists.get(&agent).cloned().unwrap_or_default()
+    }
+
+    pub fn store_list(&self, agent: usize, group: &GroupName, list: Option<List>) {
+        let mut shared = self.shared();
+        let lists = shared.lists.entry(agent).or_default();
+        lists.remove(group);
+        lists.extend(list.map(|it| (group.clone(), it)));
     }
 
     pub fn add_scheduler(&self, number: usize, backend: Arc<dyn Backend>) -> Presence {

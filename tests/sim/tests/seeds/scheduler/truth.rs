@@ -684,6 +684,7 @@ impl Truth {
             | Fact::Evacuated(_)
             | Fact::Probed(_)
             | Fact::Exported
+            | Fact::Listed(..)
             | Fact::TookOver
             | Fact::RivalSent(..)
             | Fact::RivalKilled(_)

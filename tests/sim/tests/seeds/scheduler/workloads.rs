@@ -41,6 +41,8 @@ pub struct Service {
     pub publish: Publish,
     /// Whether it names the service in `after` by `uses`, and so needs its port.
     pub uses: bool,
+    /// Whether it is in its group's private network.
+    pub is_private: bool,
 }
 
 /// The number on which a service publishes its port.
@@ -255,6 +257,10 @@ impl Service {
         }
         if let Some(number) = self.published(settings.program) {
             it["ports"] = json!([{"publish": number}]);
+        }
+        if self.is_private {
+            it["private_network"] = json!(true);
+            it["ports"] = json!([{"container": 80}]);
         }
         if let Some(used) = self.after.filter(|_| self.uses) {
             it["uses"] = json!([name(used)]);

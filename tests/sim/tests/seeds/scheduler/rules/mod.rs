@@ -9,6 +9,7 @@ mod data;
 mod doubt;
 mod gates;
 mod moves;
+mod names;
 mod once;
 mod places;
 mod preemption;
@@ -73,6 +74,9 @@ pub const CEILINGS_WITH_RESUMING: [Ceiling; 1] = [("resume", 2.0)];
 /// The same for the rule of moves.
 pub const CEILINGS_WITH_MOVES: [Ceiling; 1] = [("moves", 2.0)];
 
+/// The same for the rule of private networks.
+pub const CEILINGS_WITH_NETWORKS: [Ceiling; 1] = [("names", 5.0)];
+
 /// A promise of the scheduler. Each method returns a description of how it is broken.
 trait Rule: Send {
     fn name(&self) -> &'static str;
@@ -130,7 +134,8 @@ pub struct Rules {
         CEILINGS.len()
             + CEILINGS_WITH_RIVALS.len()
             + CEILINGS_WITH_RESUMING.len()
-            + CEILINGS_WITH_MOVES.len()],
+            + CEILINGS_WITH_MOVES.len()
+            + CEILINGS_WITH_NETWORKS.len()],
     next_look: Duration,
 }
 
@@ -160,6 +165,7 @@ impl Rules {
                 Box::new(waits::Waits),
                 Box::new(clocks::Clocks::default()),
                 Box::new(requests::Requests::default()),
+                Box::new(names::Names::default()),
                 Box::new(room::Room::default()),
                 Box::new(preemption::Preemption::default()),
             ],

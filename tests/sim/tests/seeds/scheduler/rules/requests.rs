@@ -78,7 +78,7 @@ fn fails<'a>(
 }
 
 /// Returns whether the scheduler must count on a task. It never gives up one that needs proof of its end.
-fn is_due(task: &Task, truth: &Truth) -> bool {
+pub(super) fn is_due(task: &Task, truth: &Truth) -> bool {
     let layout = truth.plan.workloads[task.workload()].layout();
     let is_kept = matches!(layout, Some(Layout::Singleton | Layout::Volumes))
         && truth.agents[task.launch.agent].id.as_ref() == Some(&task.launch.agent_id)

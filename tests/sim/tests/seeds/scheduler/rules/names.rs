@@ -1,0 +1,227 @@
+//! A name in a private network keeps its address, and leads to an instance if one can answer. The rule reads the
+//! agents' lists in place of clients: each task of a service stands for one on its agent.
+//!
+//! A list goes only to the agents of its group. A task keeps its address and its place in the lists until it ends, also
+//! through a restore. The scheduler never stops the last instance that an agent knows.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use group_network::{GroupName, List};
+use model::ids::TaskId;
+
+use super::requests::is_due;
+use super::{Expectation, Report, Rule};
+use crate::events::Event;
+use crate::scheduler::facts::Fact;
+use crate::scheduler::truth::{Task, Truth};
+use crate::scheduler::workloads;
+
+#[derive(Default)]
+pub struct Names {
+    /// The present lists, by agent and workload.
+    lists: BTreeMap<(usize, usize), List>,
+    /// The first address of each service and of each task.
+    services: BTreeMap<usize, Ipv4Addr>,
+    tasks: BTreeMap<TaskId, Ipv4Addr>,
+    /// The first connection that has failed beside each task. The scheduler may have been about to kill that task.
+    failed: BTreeMap<TaskId, (Duration, String)>,
+}
+
+fn is_member(task: &Task, truth: &Truth) -> bool {
+    truth
+        .service(task.workload())
+        .is_some_and(|it| it.is_private)
+}
+
+fn address_in(list: &List, task: &Task) -> Option<Ipv4Addr> {
+    list.address_of(&task.launch.task.as_str().into())
+}
+
+impl Names {
+    fn leads_to(&self, client: &Task, task: &Task) -> bool {
+        let list = self.lists.get(&(client.launch.agent, task.workload()));
+        list.is_some_and(|list| {
+            let mut instances = list.services.values().flat_map(|it| &it.instances);
+            let own = address_in(list, task);
+            instances.any(|it| Some(*it) == own)
+        })
+    }
+
+    /// Judges a connection of a client. Returns whether it reaches none of the `receivers`, without an excuse.
+    fn fails<'a>(
+        &self,
+        client: &Task,
+        receivers: impl Iterator<Item = &'a Task>,
+        excuse: (bool, &'static str),
+        truth: &Truth,
+    ) -> bool {
+        let (mut is_answered, mut is_just_lost) = (false, false);
+        for task in receivers.filter(|it| self.leads_to(client, it)) {
+            is_answered |= task.answers();
+            is_just_lost |= task.lost.is_some_and(|it| it >= truth.horizon());
+        }
+        if is_answered {
+            return !truth.judges("names", &[]);
+        }
+        let excuses = [
+            excuse,
+            (client.lost.is_some(), "the client was out of reach"),
+            (is_just_lost, "the loss of a listed task may be unknown"),
+        ];
+        truth.judges("names", &excuses)
+    }
+
+    fn check_list(
+        &mut self,
+        agent: usize,
+        workload: usize,
+        list: &List,
+        truth: &Truth,
+    ) -> Option<String> {
+        if let Err(error) = list.check() {
+            return Some(format!("agent {agent} has got an invalid list: {error}"));
+        }
+        // The launch is stored before its list is sent, and may reach the master later.
+        let is_here = |id: &str| {
+            let assigned = truth.assigned.get(&TaskId::from(id));
+            assigned.is_some_and(|(id, _)| truth.agent_ids.get(id) == Some(&agent))
+        };
+        let mut members = list.machines.values().flat_map(|it| it.members.keys());
+        if !members.any(|it| is_here(it.as_str())) {
+            return Some(format!(
+                "agent {agent} has no member of w{workload}, and has got its list"
+            ));
+        }
+        for service in list.services.values() {
+            let first = *self.services.entry(workload).or_insert(service.address);
+            if first != service.address {
+                return Some(format!(
+                    "w{workload} has moved from {first} to {}",
+                    service.address
+                ));
+            }
+        }
+        let before = self.lists.get(&(agent, workload));
+        for task in truth.tasks_of(workload).filter(|it| it.runs()) {
+            let id = &task.launch.task;
+            if let Some(address) = address_in(list, task) {
+                let first = *self.tasks.entry(id.clone()).or_insert(address);
+                if first != address && !task.reuses_id {
+                    return Some(format!("{id} has moved from {first} to {address}"));
+                }
+            } else if task.serves() && before.is_some_and(|it| address_in(it, task).is_some()) {
+                let excuses = [(task.lost.is_some(), "the task was out of reach")];
+                if truth.judges("names", &excuses) {
+                    return Some(format!(
+                        "{id} serves, and agent {agent} has lost its address"
+                    ));
+                }
+            }
+        }
+        None
+    }
+
+    fn listed(
+        &mut self,
+        agent: usize,
+        group: &GroupName,
+        list: Option<&List>,
+        truth: &Truth,
+    ) -> Option<String> {
+        let mut all = 0..truth.wishes.len();
+        let workload = all.find(|it| workloads::group(*it) == group.as_str())?;
+        let broken = list.and_then(|it| self.check_list(agent, workload, it, truth));
+        self.lists.remove(&(agent, workload));
+        self.lists
+            .extend(list.map(|it| ((agent, workload), it.clone())));
+        broken
+    }
+
+    fn check_stop(&self, victim: &Task, truth: &Truth) -> Option<String> {
+        let workload = victim.workload();
+        // Other services have no instance for a while in any case.
+        (truth.service(workload)?.can_move() && truth.count(workload)? > 0).then_some(())?;
+        let excuse = if truth.least_count(workload) > Some(0) {
+            let text = "the stopped task may not have looked available";
+            (!truth.is_established(victim), text)
+        } else {
+            (true, "the stop may follow an earlier request")
+        };
+        let others =
+            || (truth.tasks_of(workload)).filter(|it| it.launch.task != victim.launch.task);
+        let mut clients = truth.tasks_of(workload).filter(|it| it.runs());
+        let client = clients
+            .find(|it| self.leads_to(it, victim) && self.fails(it, others(), excuse, truth))?;
+        let (task, agent) = (&victim.launch.task, client.launch.agent);
+        Some(format!(
+            "{task} was stopped, and was the last one that agent {agent} knew"
+        ))
+    }
+}
+
+impl Rule for Names {
+    fn name(&self) -> &'static str {
+        "names"
+    }
+
+    fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
+        match event {
+            Event::Fact(Fact::Listed(agent, group, list)) => {
+                self.listed(*agent, group, list.as_ref(), truth)
+            }
+            Event::Fact(Fact::KillSent(task)) => self.check_stop(&truth.tasks[task], truth),
+            _ => None,
+        }
+    }
+
+    fn look(&mut self, truth: &Truth) -> Option<String> {
+        let horizon = truth.horizon();
+        let members = truth.tasks.values().filter(|it| is_member(it, truth));
+        for task in members.filter(|it| it.serves()) {
+            let all = || truth.tasks_of(task.workload());
+            for client in all().filter(|it| it.runs()) {
+                let is_known = task.serves_from < Some(horizon) && client.started < Some(horizon);
+                let excuse = if is_due(task, truth) {
+                    (!is_known, "the task or the client may be too new")
+                } else {
+                    (true, "the task was out of reach")
+                };
+                if self.fails(client, all(), excuse, truth) {
+                    let (now, id, agent) = (truth.now, &task.launch.task, client.launch.agent);
+                    let text =
+                        format!("at {now:?}, {id} served, but not its name on agent {agent}");
+                    self.failed.entry(id.clone()).or_insert((now, text));
+                }
+            }
+        }
+        self.failed.retain(|id, _| {
+            is_due(&truth.tasks[id], truth)
+                || truth.judges("names", &[(true, "the task was about to end")])
+        });
+        let certain = self.failed.values().find(|(at, _)| *at < horizon);
+        certain.map(|(_, text)| text.clone())
+    }
+
+    fn unmet(&self, expectation: &Expectation, report: &Report, truth: &Truth) -> Option<String> {
+        if expectation.despite.is_some() {
+            return None;
+        }
+        // The simulation must not end before a failed connection is either certain or excused.
+        if let Some((_, text)) = self.failed.values().next() {
+            return Some(text.clone());
+        }
+        let members = truth.tasks.values().filter(|it| is_member(it, truth));
+        members.filter(|it| it.serves()).find_map(|task| {
+            let (id, status) = (
+                &task.launch.task,
+                report.statuses[task.workload()].as_ref()?,
+            );
+            let mut clients = truth.tasks_of(task.workload()).filter(|it| it.serves());
+            let is_sound =
+                status["network_fault"].is_null() && clients.all(|it| self.leads_to(it, task));
+            (!is_sound).then(|| format!("not all members reach {id}. The status is {status}"))
+        })
+    }
+}
