@@ -7,6 +7,7 @@ mod guards;
 mod identity;
 mod kept_cluster;
 mod one_server;
+mod private_networks;
 mod restores;
 mod second_year;
 mod teams;
