@@ -56,6 +56,14 @@ pub(crate) fn publish(
                 networks.containers_stuck as u64,
             ),
             (
+                "containerizer/mesos/cni/rules_restored",
+                networks.rules_restored,
+            ),
+            (
+                "containerizer/mesos/cni/rule_restore_errors",
+                networks.rule_restore_errors,
+            ),
+            (
                 "containerizer/mesos/container_destroy_errors",
                 counters.destroy_errors,
             ),

@@ -166,6 +166,10 @@ pub struct NetworkLoad {
     pub plugins_active: usize,
     /// Ended containers that have failed to leave their networks, and still try.
     pub containers_stuck: usize,
+    /// Times that a container has got its rules of iptables back.
+    pub rules_restored: u64,
+    /// Failed attempts to read or restore those rules.
+    pub rule_restore_errors: u64,
 }
 
 /// The current numbers of the networks of groups.

@@ -205,6 +205,16 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "agent_cni_containers_stuck",
         "Ended containers that can't leave their networks. At 1,024, no other can join one.",
     ),
+    Description::counter(
+        "containerizer/mesos/cni/rules_restored",
+        "agent_cni_rules_restored_total",
+        "Times that a container has got its rules of iptables back, as after a firewall's reload.",
+    ),
+    Description::counter(
+        "containerizer/mesos/cni/rule_restore_errors",
+        "agent_cni_rule_restore_errors_total",
+        "Failed attempts to read or restore the containers' rules of iptables.",
+    ),
     Description::omitted("containerizer/mesos/template_failures"),
     Description::gauge(
         "slave/executor_directory_max_allowed_age_secs",

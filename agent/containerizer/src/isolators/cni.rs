@@ -11,6 +11,7 @@ mod config;
 mod conntrack;
 mod default_bridge;
 mod files;
+mod firewall;
 mod group;
 mod namespace;
 mod netlink;
@@ -95,14 +96,15 @@ struct Shared {
     /// The folder with the configuration of the default bridge, if the agent has one.
     default_dir: Option<PathBuf>,
     plugins: Plugins,
-    /// The containers that have a folder, but for those of earlier agents that still run.
+    restorations: firewall::Counters,
+    /// The containers that join or leave networks. One that has joined may be missing.
     phases: Mutex<BTreeMap<ContainerId, Phase>>,
 }
 
 /// The progress of a container. Only one plugin may run for it at a time.
 #[derive(Debug)]
 enum Phase {
-    /// The channel closes when no plugin adds the container any more.
+    /// The channel closes when no plugin adds the container, or restores its rules, any more.
     Joining(oneshot::Receiver<()>),
     Leaving,
     /// An attempt to leave has failed.
@@ -125,6 +127,7 @@ impl Cni {
                 .serves_images
                 .then(|| options.work_dir.join(default_bridge::FOLDER)),
             plugins: Plugins::new(networks.plugin_timeout),
+            restorations: firewall::Counters::default(),
             options: networks.clone(),
             phases: Mutex::default(),
         }))
@@ -292,6 +295,8 @@ impl Isolator for Cni {
             groups: self.0.groups.load(),
             plugins_active: self.0.plugins.active(),
             containers_stuck: self.0.retrying(),
+            rules_restored: self.0.restorations.succeeded(),
+            rule_restore_errors: self.0.restorations.failed(),
         })
     }
 
@@ -305,6 +310,7 @@ impl Isolator for Cni {
     }
 
     fn cleanup_orphans<'a>(&'a self, running: &'a BTreeSet<ContainerId>) -> IsolatorFuture<'a> {
+        firewall::watch(&self.0);
         Box::pin(async {
             self.0.groups.keep_repairing();
             let entries = match fs::read_dir(&self.0.root) {

@@ -13,6 +13,7 @@ use std::process::Command;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tests::agent::Agent;
+use tests::cluster::wait_for_metric;
 use tests::cni::Networks;
 use tests::hosts::Network;
 use tests::images::{Layer, TestImage};
@@ -253,6 +254,14 @@ fn tasks_get_their_addresses_ports_and_names_and_keep_them_when_the_agent_restar
     fs::remove_dir_all(site.networks.path("configs")).unwrap();
     site.restart_agent();
     assert_eq!(site.file(31000, "hostname"), "web\n");
+
+    // As a firewall's reload does.
+    let mut nft = site.machine.hosts[0].command("nft");
+    assert!(nft.args(["flush", "ruleset"]).status().unwrap().success());
+    let restored = "containerizer/mesos/cni/rules_restored";
+    wait_for_metric(site.address(AGENT_PORT), restored, |it| it == 2.0);
+    assert_eq!(site.file(31000, "hostname"), "web\n");
+    assert_eq!(container, site.file(31001, "hostname").trim());
     assert_eq!(addresses(&site.kill("web")), ["dcos 10.77.1.2"]);
     site.kill("both");
     site.assert_nothing_is_left();

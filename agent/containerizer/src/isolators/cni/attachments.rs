@@ -3,6 +3,8 @@
 //! The file has all that plugins need for that, since a network's configuration may be gone by then. It is synced,
 //! because the reservations of addresses survive a power failure.
 
+mod rules;
+
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};

@@ -295,7 +295,7 @@ async fn kill(process: &Process) {
     let _ = process.exited().await;
 }
 
-fn output_files(folder: &Path) -> [PathBuf; 2] {
+pub(super) fn output_files(folder: &Path) -> [PathBuf; 2] {
     ["plugin.stdout", "plugin.stderr"].map(|name| folder.join(name))
 }
 

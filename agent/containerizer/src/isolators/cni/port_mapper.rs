@@ -2,6 +2,7 @@
 //!
 //! It puts the same rules into the same chain of iptables, on which a site's firewall may rely.
 
+use std::fs;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -16,6 +17,8 @@ use super::conntrack;
 use super::plugin::{self, PluginError, Plugins};
 
 pub(super) const NAME: &str = "mesos-cni-port-mapper";
+
+const PROGRAM: &str = "iptables";
 
 /// The rules that lead to the chain: for packets from other machines, and from this one.
 const JUMPS: [&str; 2] = [
@@ -128,6 +131,10 @@ impl PortMapper {
 }
 
 impl Rules {
+    pub(super) fn is_empty(&self) -> bool {
+        self.rules.is_empty()
+    }
+
     /// Adds the rules, and their chain if it is missing. `folder` is the container's.
     pub(super) async fn add(&self, plugins: &Plugins, folder: &Path) -> Result<(), PluginError> {
         if self.rules.is_empty() {
@@ -142,9 +149,7 @@ impl Rules {
             self.chain.as_str(),
         );
         let turn = CHAINS.lock().await;
-        if !iptables.finds("-S", &[chain, "1"]).await? {
-            iptables.run("-N", &[chain]).await?;
-        }
+        iptables.ensure_chain(chain).await?;
         for jump in JUMPS {
             let jump: Vec<_> = jump.split(' ').chain([chain]).collect();
             iptables.ensure(&jump).await?;
@@ -206,11 +211,30 @@ impl Iptables<'_> {
         }
     }
 
+    /// Creates a chain, unless it exists.
+    pub(super) async fn ensure_chain(&self, chain: &str) -> Result<(), PluginError> {
+        if !self.finds("-S", &[chain, "1"]).await? {
+            self.run("-N", &[chain]).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns all rules of the table, one in a line.
+    pub(super) async fn list(&self) -> Result<String, PluginError> {
+        self.run("-S", &[]).await?;
+        // A large table exceeds the part of the output that `Plugins` reads.
+        let [stdout, _] = plugin::output_files(self.folder);
+        let bytes = fs::read(stdout).map_err(|reason| PluginError::Start {
+            name: PROGRAM.to_owned(),
+            reason,
+        })?;
+        Ok(String::from_utf8_lossy(&bytes).into_owned())
+    }
+
     async fn run(&self, operation: &str, arguments: &[&str]) -> Result<(), PluginError> {
-        const NAME: &str = "iptables";
         let dirs: Vec<PathBuf> = std::env::split_paths(&plugin::search_path()).collect();
-        let program = plugin::find(NAME, &dirs).map_err(|_| PluginError::Start {
-            name: NAME.to_owned(),
+        let program = plugin::find(PROGRAM, &dirs).map_err(|_| PluginError::Start {
+            name: PROGRAM.to_owned(),
             reason: std::io::Error::other("it is not in the agent's PATH; install it"),
         })?;
         let mut command = Command::new(program);
@@ -218,7 +242,7 @@ impl Iptables<'_> {
             .args(["-w", "-t", self.table, operation])
             .args(arguments);
         self.plugins
-            .run(NAME, command, "", self.folder)
+            .run(PROGRAM, command, "", self.folder)
             .await
             .map(drop)
     }
