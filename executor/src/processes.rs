@@ -5,7 +5,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
-use messages::v1::TaskInfo;
+use messages::v1::{Labels, TaskInfo};
 use rustix::process::Signal;
 use tokio::sync::{Notify, OnceCell, oneshot};
 use tokio::time::timeout;
@@ -38,6 +38,8 @@ pub struct Processes {
     stop_signal: Option<Signal>,
     /// Set if the task becomes process 1 of a nested PID namespace. All its processes then end with that one.
     first_process: Option<Arc<FirstProcess>>,
+    /// The labels of the first status update after the start.
+    status_labels: Option<Labels>,
     task: Arc<TaskProcesses>,
 }
 
@@ -83,6 +85,7 @@ impl Processes {
             shell: Arc::default(),
             stop_signal: None,
             first_process: None,
+            status_labels: None,
             task: Arc::default(),
         })
     }
@@ -100,6 +103,14 @@ impl Processes {
     pub(crate) fn with_first_process(self, first_process: Option<FirstProcess>) -> Self {
         Self {
             first_process: first_process.map(Arc::new),
+            ..self
+        }
+    }
+
+    /// Reports the start of tasks with these labels.
+    pub(crate) fn with_status_labels(self, status_labels: Option<Labels>) -> Self {
+        Self {
+            status_labels,
             ..self
         }
     }
@@ -327,6 +338,7 @@ impl Machine for Processes {
             Ok(Running {
                 started: Started {
                     name,
+                    labels: processes.status_labels.clone(),
                     ..Started::default()
                 },
                 exit: Box::pin(processes.exit(exit)),

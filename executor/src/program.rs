@@ -73,6 +73,10 @@ pub const PROGRAM: Program = Program {
         )
         .default("false"),
         Flag::json(
+            "status_labels",
+            "`Labels` for the first status update after the task's start.",
+        ),
+        Flag::json(
             "task_command",
             "A `CommandInfo` to run in place of the task's own command.",
         ),
@@ -178,7 +182,8 @@ pub fn main() -> u8 {
         let first = is_first.then(FirstProcess::connect).transpose();
         let processes = processes
             .with_stop_signal(signal.transpose()?)
-            .with_first_process(first.map_err(Failure::Machine)?);
+            .with_first_process(first.map_err(Failure::Machine)?)
+            .with_status_labels(message(flags, "status_labels")?);
         Ok(Setup {
             create: Box::new(move || processes.for_new_task()),
             // A task with Docker's rules has the same time in both containerizers.

@@ -33,6 +33,10 @@ pub struct Config {
     pub working_dir: String,
     /// The signal that asks the command to end, such as `SIGQUIT`.
     pub stop_signal: String,
+    /// The paths of `VOLUME`.
+    pub volumes: Vec<String>,
+    /// The ports of `EXPOSE`, such as `80/tcp`.
+    pub exposed_ports: Vec<String>,
     /// The image's labels.
     pub labels: BTreeMap<String, String>,
 }

@@ -114,8 +114,8 @@ impl Store {
             (Err(_), Some(lease)) => {
                 warn!(
                     image = pull.name,
-                    "using an image as an earlier release stored it, since its source can't be read: keys in \
-                     another case, such as `user`, have no effect until it can"
+                    "using an image as an earlier release stored it, since its source can't be read: the \
+                     settings which that release has left out have no effect until it can"
                 );
                 lock(&self.pulls().failed_updates).insert(key, Instant::now());
                 Ok(lease)

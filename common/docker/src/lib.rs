@@ -4,6 +4,7 @@
 //! containers whose executor has ended, and removes them.
 
 pub mod credentials;
+pub mod declarations;
 pub mod limits;
 pub mod settings;
 

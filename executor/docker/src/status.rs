@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use engine::models::ContainerInspectResponse;
 use messages::v1::network_info::{IpAddress, Protocol};
 use messages::v1::{Label, Labels, NetworkInfo, TaskInfo};
+use model::image_rules::ImageRules;
 
 use executor::machine::Started;
 
@@ -32,15 +33,24 @@ pub(super) fn details(
     let addresses: Vec<_> = addresses.cloned().collect();
     let container = task.container.as_ref();
     let info = container.and_then(|it| it.network_infos.first()).cloned();
+    let mut labels = Vec::new();
+    labels.extend(addresses.first().cloned().map(|address| Label {
+        key: ADDRESS_LABEL.to_owned(),
+        value: Some(address),
+    }));
+    // The engine has merged the image's configuration into the container's.
+    if let Some(config) = &found.config
+        && ImageRules::of(task.labels.as_ref()) == ImageRules::Docker
+    {
+        labels.extend(engine::declarations::labels(
+            config.volumes.as_deref().unwrap_or_default(),
+            config.exposed_ports.as_deref().unwrap_or_default(),
+        ));
+    }
     Started {
         name: found.name.clone().unwrap_or_default(),
         data: serde_json::to_vec(&[found]).ok().map(Into::into),
-        labels: addresses.first().cloned().map(|address| Labels {
-            labels: vec![Label {
-                key: ADDRESS_LABEL.to_owned(),
-                value: Some(address),
-            }],
-        }),
+        labels: (!labels.is_empty()).then_some(Labels { labels }),
         network: (!addresses.is_empty()).then(|| NetworkInfo {
             ip_addresses: addresses.into_iter().map(ip_address).collect(),
             ..info.unwrap_or_default()
@@ -75,5 +85,20 @@ mod tests {
         let addresses = started.network.unwrap().ip_addresses;
         let protocols: Vec<_> = addresses.iter().map(IpAddress::protocol).collect();
         assert_eq!(protocols, [Protocol::IPv4, Protocol::IPv6]);
+    }
+
+    #[test]
+    fn only_a_task_with_dockers_rules_reports_what_its_image_declares() {
+        let found = json!({"Config": {"Volumes": {"/data": {}}, "ExposedPorts": {"80/tcp": {}}}});
+        let labels = |task: &TaskInfo| {
+            let found = serde_json::from_value(found.clone()).unwrap();
+            details(task, found, &BTreeSet::new()).labels
+        };
+        let mut task = TaskInfo::default();
+        assert_eq!(labels(&task), None);
+        ImageRules::Docker.mark(&mut task);
+        let labels = labels(&task).unwrap().labels;
+        let pairs: Vec<_> = labels.iter().map(|it| (&*it.key, it.value())).collect();
+        assert_eq!(pairs, [("image_volume", "/data"), ("image_port", "80/tcp")]);
     }
 }

@@ -6,6 +6,7 @@ use std::io::{self, Read};
 use images::{Config, Digest, Image};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 
 use super::json;
 
@@ -102,6 +103,8 @@ struct Defaults {
     user: Option<String>,
     working_dir: Option<String>,
     stop_signal: Option<String>,
+    volumes: Option<Value>,
+    exposed_ports: Option<Value>,
     labels: Option<BTreeMap<String, String>>,
 }
 
@@ -215,6 +218,11 @@ impl ConfigFile {
             Some(Words::Many(words)) => words.into_iter().map(Option::unwrap_or_default).collect(),
             None => Vec::new(),
         };
+        // These sets only cause warnings, so one of another form must not keep an image from running.
+        let keys = |set| match set {
+            Some(Value::Object(set)) => set.into_iter().map(|(key, _)| key).collect(),
+            _ => Vec::new(),
+        };
         let defaults = self.config.unwrap_or_default();
         let config = Config {
             entrypoint: words(defaults.entrypoint),
@@ -223,6 +231,8 @@ impl ConfigFile {
             user: defaults.user.unwrap_or_default(),
             working_dir: defaults.working_dir.unwrap_or_default(),
             stop_signal: defaults.stop_signal.unwrap_or_default(),
+            volumes: keys(defaults.volumes),
+            exposed_ports: keys(defaults.exposed_ports),
             labels: defaults.labels.unwrap_or_default(),
         };
         Ok(Image { id, layers, config })
@@ -358,6 +368,17 @@ mod tests {
             ..Config::default()
         };
         assert_eq!(config(fields).unwrap(), expected);
+    }
+
+    #[test]
+    fn volumes_and_ports_are_the_keys_of_sets() {
+        let sets =
+            br#""config": {"Volumes": {"/a": {}, "/b": null}, "exposedports": {"80/tcp": {}}}"#;
+        let found = config(sets).unwrap();
+        assert_eq!(found.volumes, ["/a", "/b"]);
+        assert_eq!(found.exposed_ports, ["80/tcp"]);
+        let others = br#""config": {"Volumes": ["/a"], "ExposedPorts": null}"#;
+        assert_eq!(config(others).unwrap(), Config::default());
     }
 
     #[test]

@@ -11,7 +11,7 @@ use std::path::Path;
 use images::Config;
 use launch::Volume;
 use messages::json;
-use messages::v1::CommandInfo;
+use messages::v1::{CommandInfo, Labels};
 use model::image_rules::ImageRules;
 
 use crate::containerizer::ContainerConfig;
@@ -76,8 +76,22 @@ pub(super) fn move_into_image(
         }
         own.arguments
             .extend(stop_signal.map(|number| format!("--stop_signal={number}")));
+        own.arguments.extend(status_labels(image, config.rules));
     }
     Ok(mounts)
+}
+
+/// Returns the flag by which the command executor reports an image's `VOLUME` and `EXPOSE`.
+fn status_labels(image: &Config, rules: ImageRules) -> Option<String> {
+    let labels = engine::declarations::labels(&image.volumes, &image.exposed_ports);
+    if rules != ImageRules::Docker || labels.is_empty() {
+        return None;
+    }
+    let json = json::to_json(&Labels { labels }).ok()?;
+    Some(format!(
+        "--status_labels={}",
+        String::from_utf8_lossy(&json)
+    ))
 }
 
 /// Tells the command executor that its task is process 1, and returns the arguments of that process. The error is the
