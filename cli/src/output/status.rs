@@ -83,6 +83,9 @@ pub(crate) fn details(status: &Status) -> String {
         let titles = ["VOLUME", "INSTANCE", "STATE", "SIZE", "HOST", "FOLDER"];
         let _ = write!(text, "\n{}", table(titles, &rows));
     }
+    for warning in status.volume_warnings.iter().chain(&status.image_warnings) {
+        let _ = writeln!(text, "\nWarning: {warning}");
+    }
     if let Some(advice) = &status.advice {
         let _ = writeln!(text, "\n{}", polish(advice));
     }

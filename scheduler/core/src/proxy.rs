@@ -96,9 +96,22 @@ pub struct Report {
     /// The ports that take no further connection.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub full: BTreeSet<u16>,
+    /// For each port, the addresses to which it has been unable to connect for some seconds.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub failing: BTreeMap<u16, BTreeMap<String, ConnectFailure>>,
     /// The lists that it has confirmed. The scheduler adds them.
     #[serde(skip)]
     pub lists: OrdMap<u16, Arc<[String]>>,
+}
+
+/// The way in which an instance has not accepted a connection. A proxy tries the lower one first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ConnectFailure {
+    /// Nothing listens at its address, or a firewall rejects the connection.
+    Refused,
+    /// Its machine has not answered, or can't be reached.
+    Silent,
 }
 
 /// The release of a running proxy. An upgrade restarts no task, so it can be older than its agent's.
@@ -140,6 +153,16 @@ impl ProxyConfig {
             numbers.extend(all.map(|number| (number, key.clone())));
         }
         numbers
+    }
+}
+
+impl Report {
+    /// Returns whether a port has addresses, and the proxy can connect to none of them.
+    fn reaches_none(&self, port: u16) -> bool {
+        let (Some(list), Some(failing)) = (self.lists.get(&port), self.failing.get(&port)) else {
+            return false;
+        };
+        !list.is_empty() && list.iter().all(|it| failing.contains_key(it))
     }
 }
 

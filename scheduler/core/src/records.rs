@@ -39,7 +39,7 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// `uses`, published ports and the proxy. Format 5 has added the outcomes of versions, former ports, the time
 /// of the latest launch, and the absent agents of a restore. Format 6 has added references to addresses, and the authors of deployments.
 /// Format 7 has added uploaded files, jobs that resume or have volumes, moves of volumes, the uptime, the agents of finished runs,
-/// private networks, the settings and defaults of images, files at absolute paths, and checks without a shell.
+/// private networks, the settings, defaults and declarations of images, files at absolute paths, and checks without a shell.
 const FORMAT: u32 = 7;
 
 /// Earlier formats had another layout in ZooKeeper, which a scheduler replaces before it can read their records.

@@ -9,6 +9,7 @@ mod reasons;
 mod summaries;
 pub(crate) mod volume_moves;
 mod volumes;
+pub(crate) mod warnings;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -70,6 +71,10 @@ pub struct Status {
     pub port_fault: Option<String>,
     /// The reason why connections in its private network may fail.
     pub network_fault: Option<String>,
+    /// A sentence for each `VOLUME` of its image without a volume, and one for the exposed ports to which nothing leads.
+    pub image_warnings: Vec<String>,
+    /// A sentence for each volume whose relative `host` nothing provides.
+    pub volume_warnings: Vec<String>,
     /// The offer that its launches wait for.
     pub demand: Option<Demand>,
     /// The services and jobs that it waits for.
@@ -273,7 +278,7 @@ impl Status {
             is_troubled: is_failing
                 || is_starved
                 || never_fits.is_some()
-                || fault.is_some()
+                || fault.is_some_and(|it| port_faults::needs_attention(workload, it, now))
                 || advice.is_some() && !awaits_promotion(workload),
             availability: Availability::of(workload, now),
             crashes: (workload.delay.filter(|it| it.is_crash_loop(now))).map(|it| it.failures),
@@ -287,6 +292,8 @@ impl Status {
                 Some(PortFault::Network(fault)) => Some(network_faults::summary(fault)),
                 _ => None,
             },
+            image_warnings: warnings::of_image(workload),
+            volume_warnings: warnings::of_volumes(&spec.task),
             demand: reasons::demand(workload, now),
             waits_for: reasons::awaited(workload),
             never_fits,
@@ -396,8 +403,9 @@ fn trigger(job: &Job) -> String {
 
 /// Describes an instance, or each container of a pod's instance.
 fn tasks(workload: &Workload, whole: &Instance, now: Timestamp) -> Vec<InstanceStatus> {
+    let answers = !port_faults::is_unanswered(workload, whole);
     if whole.containers.is_empty() {
-        return vec![instance(whole, now)];
+        return vec![instance(whole, answers, now)];
     }
     let describe = |(container, task): (&PodContainer, &ContainerTask)| {
         let ports = container.ports.iter().filter_map(|it| whole.ports.get(*it));
@@ -415,7 +423,7 @@ fn tasks(workload: &Workload, whole: &Instance, now: Timestamp) -> Vec<InstanceS
             staged: whole.staged,
             ..Instance::default()
         };
-        let mut status = instance(&part, now);
+        let mut status = instance(&part, answers, now);
         if task.end.is_some() && whole.phase != Phase::Idle {
             status.state = if task.is_broken() {
                 "failed"
@@ -430,9 +438,11 @@ fn tasks(workload: &Workload, whole: &Instance, now: Timestamp) -> Vec<InstanceS
     containers.zip(&whole.containers).map(describe).collect()
 }
 
-fn instance(instance: &Instance, now: Timestamp) -> InstanceStatus {
+/// Describes a task. `answers` is whether the proxies can connect to it.
+fn instance(instance: &Instance, answers: bool, now: Timestamp) -> InstanceStatus {
     let state = match (instance.phase, instance.is_healthy()) {
-        (Phase::Running, Some(true)) => "healthy",
+        (Phase::Running, Some(true)) if answers => "healthy",
+        (Phase::Running, Some(true)) => "running",
         (Phase::Running, Some(false)) => "unhealthy",
         (Phase::Running, None) if instance.health.is_empty() => "running",
         (Phase::Staging | Phase::Starting | Phase::Running, _) => "starting",

@@ -8,6 +8,7 @@ mod jobs;
 mod networks;
 mod pods;
 mod schema;
+mod warnings;
 
 use std::sync::Arc;
 

@@ -4,19 +4,17 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
+use scheduler_core::proxy::ConnectFailure;
+
 /// Time for which an instance that has refused a connection is tried only after the sound ones.
 const PENALTY: Duration = Duration::from_secs(5);
 
 /// The same for one that has not answered. It is longer, because each attempt delays a client.
 const SILENCE_PENALTY: Duration = Duration::from_secs(30);
 
-/// The way in which an instance has not accepted a connection. The lower one is tried first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Failure {
-    Refused,
-    /// Its machine has not answered, or can't be reached.
-    Silent,
-}
+/// Time for which all attempts must have failed before the scheduler is told. An instance that has ended leaves the
+/// list sooner.
+const REPORT_DELAY: Duration = Duration::from_secs(5);
 
 /// The `host:port` of an instance.
 pub(super) type Address = Rc<str>;
@@ -25,10 +23,22 @@ pub(super) type Address = Rc<str>;
 #[derive(Debug, Default)]
 pub(super) struct Balancer {
     addresses: Vec<Address>,
-    /// The latest failure of each instance that has not accepted since, and the end of its penalty.
-    penalties: BTreeMap<Address, (Failure, Duration)>,
+    /// The instances that have failed, and have not accepted a connection since.
+    penalties: BTreeMap<Address, Penalty>,
     /// The index after that of the latest choice.
     next: usize,
+}
+
+#[derive(Debug)]
+struct Penalty {
+    /// The latest failure.
+    failure: ConnectFailure,
+    /// Time of the first failure.
+    since: Duration,
+    /// Whether a failure has come [`REPORT_DELAY`] after the first.
+    is_lasting: bool,
+    /// Time until which the instance is tried last.
+    end: Duration,
 }
 
 impl Balancer {
@@ -46,14 +56,17 @@ impl Balancer {
         let all = self.addresses.iter().enumerate();
         let in_turn = all.clone().skip(self.next).chain(all.take(self.next));
         let untried = in_turn.filter(|(_, it)| !tried.contains(it));
-        let penalty = |it: &Address| Some(self.penalties.get(it).filter(|it| it.1 > now)?.0);
+        let penalty =
+            |it: &Address| Some(self.penalties.get(it).filter(|it| it.end > now)?.failure);
         let sound = untried.clone().find(|(_, it)| penalty(it).is_none());
         let (index, address) = sound.or_else(|| untried.min_by_key(|(_, it)| penalty(it)))?;
         let address = Rc::clone(address);
         self.next = index + 1;
         // Only this connection waits to find out whether the machine is back.
-        if let Some((Failure::Silent, end)) = self.penalties.get_mut(&address) {
-            *end = now + SILENCE_PENALTY;
+        if let Some(penalty) = self.penalties.get_mut(&address)
+            && penalty.failure == ConnectFailure::Silent
+        {
+            penalty.end = now + SILENCE_PENALTY;
         }
         Some(address)
     }
@@ -64,15 +77,34 @@ impl Balancer {
     }
 
     /// Records that an instance has not accepted a connection.
-    pub(super) fn failed(&mut self, address: &Address, failure: Failure, now: Duration) {
-        let penalty = match failure {
-            Failure::Refused => PENALTY,
-            Failure::Silent => SILENCE_PENALTY,
+    pub(super) fn failed(&mut self, address: &Address, failure: ConnectFailure, now: Duration) {
+        let time = match failure {
+            ConnectFailure::Refused => PENALTY,
+            ConnectFailure::Silent => SILENCE_PENALTY,
         };
         if self.addresses.contains(address) {
-            self.penalties
-                .insert(Rc::clone(address), (failure, now + penalty));
+            let since = self.penalties.get(address).map_or(now, |it| it.since);
+            let penalty = Penalty {
+                failure,
+                since,
+                is_lasting: now >= since + REPORT_DELAY,
+                end: now + time,
+            };
+            self.penalties.insert(Rc::clone(address), penalty);
         }
+    }
+
+    /// Iterates over the instances whose latest attempt has failed.
+    pub(super) fn suspects(&self) -> impl Iterator<Item = &Address> {
+        self.penalties.keys()
+    }
+
+    /// Returns the instances that keep failing.
+    pub(super) fn lasting_failures(&self) -> BTreeMap<String, ConnectFailure> {
+        let lasting = self.penalties.iter().filter(|(_, it)| it.is_lasting);
+        lasting
+            .map(|(address, it)| (address.to_string(), it.failure))
+            .collect()
     }
 }
 
@@ -98,7 +130,7 @@ mod tests {
                 balancer.replace(listed.clone());
                 refusing
                     .iter()
-                    .for_each(|it| balancer.failed(it, Failure::Refused, now));
+                    .for_each(|it| balancer.failed(it, ConnectFailure::Refused, now));
                 check(&mut balancer, &listed, &refusing, now);
                 assert!(balancer.penalties.len() <= listed.len(), "seed {seed}");
                 now += PENALTY;
@@ -132,12 +164,32 @@ mod tests {
     }
 
     #[test]
+    fn a_failure_is_reported_once_it_lasts_and_until_the_instance_accepts_or_leaves() {
+        let (address, failure) = (Address::from("a:1"), ConnectFailure::Refused);
+        let mut balancer = Balancer::default();
+        balancer.replace(vec![address.clone()]);
+        for start in [Duration::ZERO, 2 * REPORT_DELAY] {
+            balancer.accepted(&address);
+            balancer.failed(&address, failure, start);
+            balancer.failed(&address, failure, start + REPORT_DELAY / 2);
+            assert!(balancer.lasting_failures().is_empty());
+            balancer.failed(&address, failure, start + REPORT_DELAY);
+            assert_eq!(
+                balancer.lasting_failures(),
+                [("a:1".to_owned(), failure)].into()
+            );
+        }
+        balancer.replace(Vec::new());
+        assert!(balancer.lasting_failures().is_empty());
+    }
+
+    #[test]
     fn a_silent_instance_is_tried_last_and_then_by_one_connection_until_it_accepts() {
         let [silent, refusing] = ["a:1", "b:1"].map(Address::from);
         let mut balancer = Balancer::default();
         balancer.replace(vec![silent.clone(), refusing.clone()]);
-        balancer.failed(&silent, Failure::Silent, Duration::ZERO);
-        balancer.failed(&refusing, Failure::Refused, Duration::ZERO);
+        balancer.failed(&silent, ConnectFailure::Silent, Duration::ZERO);
+        balancer.failed(&refusing, ConnectFailure::Refused, Duration::ZERO);
         let attempts = |balancer: &mut Balancer, now| {
             let chosen = (0..10).map(|_| balancer.choose(&[], now).unwrap());
             chosen.filter(|it| *it == silent).count()

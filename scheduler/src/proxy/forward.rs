@@ -8,14 +8,15 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use scheduler_core::proxy::Report;
+use futures_util::{StreamExt as _, stream};
+use scheduler_core::proxy::{ConnectFailure, Report};
 use socket2::SockRef;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::balancer::{Balancer, Failure};
+use super::balancer::{Address, Balancer};
 use super::interfaces::bridge_address;
 use super::metrics::Counters;
 use super::relay::{prepare, relay};
@@ -39,6 +40,12 @@ const INSTANCE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Delay before a connection tries all instances again, and before the next attempt to listen on a taken port.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Delay between two rounds of attempts to reach the instances that have failed.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Maximum number of those attempts at a time.
+const MAX_RECHECKS: usize = 64;
 
 /// All published ports.
 pub(super) struct Ports {
@@ -147,6 +154,29 @@ impl Ports {
         }
     }
 
+    /// Connects to the instances that have failed until they accept, so that the report stays true without clients.
+    /// Sound instances get no such connection, because servers such as MySQL block a host that makes many empty ones.
+    pub(super) async fn keep_rechecking(&self) {
+        loop {
+            sleep(RECHECK_INTERVAL).await;
+            let mut suspects = Vec::new();
+            for Port { route, .. } in self.ports.borrow().values() {
+                let balancer = route.balancer.borrow();
+                suspects.extend(
+                    balancer
+                        .suspects()
+                        .map(|it| (Rc::clone(route), Rc::clone(it))),
+                );
+            }
+            let recheck = |(route, address): (Rc<Route>, Address)| async move {
+                route.attempt(&address).await;
+            };
+            stream::iter(suspects)
+                .for_each_concurrent(MAX_RECHECKS, recheck)
+                .await;
+        }
+    }
+
     /// Closes all ports, and waits until their connections have ended.
     pub(super) async fn close(&self) {
         self.replace(Lists::new());
@@ -176,7 +206,11 @@ impl Ports {
             let limits = [&it.route.connections, &self.shared.connections];
             limits.iter().any(|it| it.available_permits() == 0)
         };
+        let failing = ports
+            .iter()
+            .map(|(at, it)| (*at, it.route.balancer.borrow().lasting_failures()));
         Report {
+            failing: failing.filter(|(_, all)| !all.is_empty()).collect(),
             full: ports
                 .iter()
                 .filter(|it| is_full(it.1))
@@ -199,6 +233,9 @@ impl Ports {
         let counts = ports
             .values()
             .map(|it| it.route.balancer.borrow().addresses().len());
+        let failing = ports
+            .values()
+            .map(|it| it.route.balancer.borrow().lasting_failures().len());
         self.counters().text(&[
             ("connections", open, "Open connections."),
             ("connections_max", most, "Limit of open connections."),
@@ -212,6 +249,11 @@ impl Ports {
                 "addresses",
                 counts.sum(),
                 "Addresses of instances behind all ports.",
+            ),
+            (
+                "addresses_failing",
+                failing.sum(),
+                "Addresses to which this proxy keeps failing to connect.",
             ),
         ])
     }
@@ -270,27 +312,37 @@ impl Route {
 
     /// Tries the instances until one accepts.
     async fn connect(&self) -> TcpStream {
-        let (mut tried, now) = (Vec::new(), || self.shared.started.elapsed());
+        let mut tried = Vec::new();
         loop {
-            let chosen = self.balancer.borrow_mut().choose(&tried, now());
+            let now = self.shared.started.elapsed();
+            let chosen = self.balancer.borrow_mut().choose(&tried, now);
             let Some(address) = chosen else {
                 tried.clear();
                 sleep(RETRY_INTERVAL).await;
                 continue;
             };
-            let failure = match timeout(CONNECT_TIMEOUT, TcpStream::connect(&*address)).await {
-                Ok(Ok(stream)) => {
-                    self.balancer.borrow_mut().accepted(&address);
-                    return stream;
-                }
-                Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {
-                    Failure::Refused
-                }
-                _ => Failure::Silent,
-            };
+            if let Some(stream) = self.attempt(&address).await {
+                return stream;
+            }
             self.shared.counters.connect_failures.increment();
-            self.balancer.borrow_mut().failed(&address, failure, now());
             tried.push(address);
         }
+    }
+
+    /// Connects to one instance, and tells the balancer the result.
+    async fn attempt(&self, address: &Address) -> Option<TcpStream> {
+        let failure = match timeout(CONNECT_TIMEOUT, TcpStream::connect(&**address)).await {
+            Ok(Ok(stream)) => {
+                self.balancer.borrow_mut().accepted(address);
+                return Some(stream);
+            }
+            Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {
+                ConnectFailure::Refused
+            }
+            _ => ConnectFailure::Silent,
+        };
+        let now = self.shared.started.elapsed();
+        self.balancer.borrow_mut().failed(address, failure, now);
+        None
     }
 }

@@ -55,6 +55,7 @@ async fn run() -> Result<(), Box<dyn Error>> {
     tokio::select! {
         () = control::serve(control, key.as_bytes().into(), Rc::clone(&ports)) => {}
         () = ports.keep_trying() => {}
+        () = ports.keep_rechecking() => {}
         () = daemon::interrupted() => {}
     }
     let _ = tokio::time::timeout(SHUTDOWN_GRACE, ports.close()).await;

@@ -56,7 +56,7 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
     Description::gauge(
         "scheduler/services_with_port_faults",
         "scheduler_services_with_port_faults",
-        "Services with a published port that can't be opened, whose proxy is full or doesn't answer, or whose private network has a fault.",
+        "Services with a published port that can't be opened, whose proxy is full, doesn't answer or can't reach an instance, or whose private network has a fault.",
     ),
     Description::gauge(
         "scheduler/workloads_without_metrics",

@@ -78,6 +78,7 @@ impl Deploy {
             if status.is_troubled && !status.is_job {
                 troubled.get_or_insert(&definition.name);
             }
+            self.watch.warnings.print(&status);
             print_text(&headline(&status))?;
             advice.extend(status.advice.map(|it| format!("{it}\n")));
         }

@@ -1,5 +1,6 @@
 //! Follows a deployment until it ends.
 
+use std::cell::RefCell;
 use std::collections::{HashMap, HashSet};
 use std::error::Error;
 use std::time::Duration;
@@ -28,6 +29,25 @@ pub(crate) struct Watch {
     /// Time after which to stop waiting, and fail. The deployment continues.
     #[arg(long, default_value = "15m", value_parser = parse_duration, conflicts_with = "no_wait")]
     timeout: Duration,
+    #[arg(skip)]
+    pub(super) warnings: ImageWarnings,
+}
+
+/// The warnings about images that were printed. A service has them only once an instance runs, and a failed rollout
+/// takes them away again, so each poll looks for new ones.
+#[derive(Debug, Default)]
+pub(super) struct ImageWarnings(RefCell<HashSet<String>>);
+
+impl ImageWarnings {
+    /// Prints those of a service that are new.
+    pub(super) fn print(&self, status: &Status) {
+        for text in &status.image_warnings {
+            let line = format!("warning: {}: {text}", status.name);
+            if self.0.borrow_mut().insert(line.clone()) {
+                note(&line);
+            }
+        }
+    }
 }
 
 impl Watch {
@@ -41,7 +61,8 @@ impl Watch {
         let Some(id) = id.filter(|_| !self.no_wait) else {
             return Ok(());
         };
-        let Ok(result) = timeout(self.timeout, conclude(scheduler, &id)).await else {
+        let Ok(result) = timeout(self.timeout, conclude(scheduler, &id, &self.warnings)).await
+        else {
             let (name, seconds) = (
                 unfinished_service(scheduler, &id).await,
                 self.timeout.as_secs_f64(),
@@ -107,8 +128,12 @@ async fn removed(scheduler: &Scheduler<'_>, id: &DeploymentId) -> String {
     }
 }
 
-async fn conclude(scheduler: &Scheduler<'_>, id: &DeploymentId) -> Result<(), Box<dyn Error>> {
-    let (reason, reverted_by) = match wait(scheduler, id).await? {
+async fn conclude(
+    scheduler: &Scheduler<'_>,
+    id: &DeploymentId,
+    warnings: &ImageWarnings,
+) -> Result<(), Box<dyn Error>> {
+    let (reason, reverted_by) = match wait(scheduler, id, warnings).await? {
         None | Some(Outcome::Succeeded) => return Ok(()),
         Some(Outcome::Cancelled) => {
             return Err("The deployment was cancelled, or a newer one replaced it.".into());
@@ -127,7 +152,7 @@ async fn conclude(scheduler: &Scheduler<'_>, id: &DeploymentId) -> Result<(), Bo
         )
         .into());
     };
-    match wait(scheduler, &revert).await? {
+    match wait(scheduler, &revert, warnings).await? {
         Some(Outcome::Succeeded) => {
             Err(format!("It was reverted.{}", removed(scheduler, id).await).into())
         }
@@ -140,6 +165,7 @@ async fn conclude(scheduler: &Scheduler<'_>, id: &DeploymentId) -> Result<(), Bo
 async fn wait(
     scheduler: &Scheduler<'_>,
     id: &DeploymentId,
+    warnings: &ImageWarnings,
 ) -> Result<Option<Outcome>, Box<dyn Error>> {
     let (mut summaries, mut is_explained) = (HashMap::new(), false);
     loop {
@@ -152,6 +178,7 @@ async fn wait(
             return Ok(deployment.outcome);
         }
         for service in deployment.services {
+            warnings.print(&service);
             let name = service.name;
             if let Some(reason) = service.never_fits {
                 let advice = "It waits until that changes, or until you deploy a fix or remove it.";

@@ -150,7 +150,10 @@ impl<'a> Routes<'a> {
         if let Some(fault) = self.network().and_then(|it| it.fault) {
             return Some(PortFault::Network(fault.clone()));
         }
-        let own = || self.all.keys().find_map(|port| self.proxies.fault(*port));
+        let own = || {
+            let mut all = self.all.iter();
+            all.find_map(|(port, route)| self.proxies.fault(*port, &route.addresses))
+        };
         let of_used = |port: &u16| {
             let mut running = self.service.tasks().filter(|it| it.phase == Phase::Running);
             running.find_map(|it| self.proxies.fault_on(&it.agent, *port))

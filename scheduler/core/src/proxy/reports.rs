@@ -1,6 +1,6 @@
 //! The scheduler's knowledge of the proxies that run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -75,6 +75,20 @@ impl Machine {
         let is_full = self.answers().any(|it| it.full.contains(&port));
         is_full.then(|| PortFault::ProxyFull(host()))
     }
+
+    /// Returns the fault of a port if `report`, which is from this machine, names some of the `listed` addresses as failing.
+    fn unanswered(&self, report: &Report, port: u16, listed: &[String]) -> Option<PortFault> {
+        let failing = report.failing.get(&port)?;
+        let failures = listed.iter().filter_map(|it| failing.get_key_value(it));
+        let failure = *failures.clone().min()?.1;
+        let addresses: BTreeSet<_> = failures.map(|it| it.0.clone()).collect();
+        Some(PortFault::Unanswered {
+            port,
+            host: self.host.clone(),
+            addresses,
+            failure,
+        })
+    }
 }
 
 impl Reports {
@@ -121,8 +135,12 @@ impl Reports {
         };
         let has_turned = proxy.is_silent != report.is_none();
         let has_changed = |port: &u16| {
-            let [old, new] = [proxy.answer(), report.as_ref()]
-                .map(|it| it.map(|it| (it.ports.get(port), it.full.contains(port))));
+            let [old, new] = [proxy.answer(), report.as_ref()].map(|report| {
+                let it = report?;
+                // The list matters only beside failures.
+                let failing = it.failing.get(port).map(|all| (all, it.lists.get(port)));
+                Some((it.ports.get(port), it.full.contains(port), failing))
+            });
             has_turned || old != new
         };
         let changed = all.filter(has_changed).collect();
@@ -182,17 +200,26 @@ impl Reports {
         all
     }
 
-    /// Returns the first reason why requests to a port may fail on some machine.
-    pub(crate) fn fault(&self, port: u16) -> Option<PortFault> {
+    /// Returns the first reason why requests to a port may fail on some machine. `listed` are the addresses behind it.
+    pub(crate) fn fault(&self, port: u16, listed: &[String]) -> Option<PortFault> {
+        let unanswered = |machine: &Machine| {
+            let mut reports = machine.answers();
+            reports.find_map(|it| machine.unanswered(it, port, listed))
+        };
         let fault = self.machines.values().find_map(|it| it.fault(port));
-        fault.or_else(|| self.missing.clone().map(PortFault::ProxyMissing))
+        fault
+            .or_else(|| self.missing.clone().map(PortFault::ProxyMissing))
+            .or_else(|| self.machines.values().find_map(unanswered))
     }
 
-    /// Returns why the requests of an agent's tasks to a port may fail.
+    /// Returns why the requests of an agent's tasks to a port may fail. They don't while the proxy reaches any instance.
     pub(crate) fn fault_on(&self, agent: &Agent, port: u16) -> Option<PortFault> {
-        match self.machines.get(agent.address()) {
-            Some(machine) => machine.fault(port),
-            None => Some(PortFault::ProxyMissing(agent.host.clone())),
-        }
+        let Some(machine) = self.machines.get(agent.address()) else {
+            return Some(PortFault::ProxyMissing(agent.host.clone()));
+        };
+        machine.fault(port).or_else(|| {
+            let report = machine.answers().find(|it| it.reaches_none(port))?;
+            machine.unanswered(report, port, report.lists.get(&port)?)
+        })
     }
 }

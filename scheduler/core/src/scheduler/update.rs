@@ -1,12 +1,14 @@
 //! Parses a task's status update. Where Apache Mesos gives only a sentence and no reason code, this file classifies
 //! the sentence. Handlers pass messages on to users, and never decide by them.
 
+use std::sync::Arc;
+
 use messages::v1::task_status::{Reason, Source};
 use messages::v1::{TaskState, TaskStatus};
 use model::task_state::TaskStateExt as _;
 use model::{AgentId, TaskId};
 
-use crate::state::Phase;
+use crate::state::{ImageDeclarations, Phase};
 
 /// The end of the master's answer for a task that its registered agent has not reported. Only this
 /// text tells it from a repeated `TASK_GONE` of a task that has run.
@@ -41,6 +43,8 @@ pub(crate) struct Update {
     pub(crate) healthy: Option<bool>,
     /// The IP addresses of the container.
     pub(crate) addresses: Vec<String>,
+    /// Only in the first update after the start.
+    pub(crate) image: Option<Arc<ImageDeclarations>>,
     pub(crate) stage: LaunchStage,
 }
 
@@ -73,7 +77,11 @@ impl Update {
         let networks = container.flat_map(|it| &it.network_infos);
         let addresses = networks.flat_map(|it| &it.ip_addresses);
         let reason = status.reason.map(|_| status.reason());
+        let labels = status.labels.as_ref();
         Self {
+            image: labels
+                .and_then(|it| ImageDeclarations::parse(&it.labels))
+                .map(Arc::new),
             task_id: (&status.task_id).into(),
             agent_id: status.agent_id.as_ref().map(AgentId::from),
             state: status.state(),

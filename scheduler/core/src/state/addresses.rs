@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Agent, Goal, Instance, NetworkFault, Workload};
 use crate::placement::inner_port;
+use crate::proxy::ConnectFailure;
 use crate::spec::Spec;
 
 /// A number that new users of a service no longer get. It stays open for the tasks that have it.
@@ -36,6 +37,17 @@ pub enum PortFault {
     ProxyFull(String),
     /// The private network of its group has a fault.
     Network(NetworkFault),
+    /// A proxy can't connect to instances behind it. That is no reason to stop them, since the fault may be the network's.
+    Unanswered {
+        /// The published number.
+        port: u16,
+        /// The proxy's host.
+        host: String,
+        /// The addresses of those instances.
+        addresses: BTreeSet<String>,
+        /// The failure at the first address.
+        failure: ConnectFailure,
+    },
 }
 
 impl Agent {

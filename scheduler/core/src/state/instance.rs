@@ -7,7 +7,7 @@ use messages::v1::TaskState;
 use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 
-use super::{NetworkSupport, VolumeMove};
+use super::{ImageDeclarations, NetworkSupport, VolumeMove};
 use crate::spec::Resources;
 use crate::{InstanceId, Timestamp, Version, VolumeId};
 
@@ -32,6 +32,9 @@ pub struct Instance {
     pub ports: Vec<Option<u16>>,
     /// The IP addresses of its container.
     pub addresses: Vec<String>,
+    /// The paths and ports that its image declares, once its task runs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub image: Option<Arc<ImageDeclarations>>,
     /// The persistence ID of each persistent volume, by its path.
     pub volumes: BTreeMap<String, VolumeId>,
     /// The disk of each persistent volume, by its ID. Earlier releases did not store them.

@@ -7,6 +7,7 @@ mod cluster;
 mod disks;
 mod doubt;
 mod gates;
+mod images;
 mod jobs;
 mod networks;
 mod outcomes;

@@ -2,7 +2,7 @@
 
 use messages::v1::TaskState;
 use scheduler_core::Input;
-use scheduler_core::proxy::Report;
+use scheduler_core::proxy::{ConnectFailure, Report};
 use scheduler_core::request::{Change, Request};
 use scheduler_core::spec::{Constraint, EnvValue, Job, Kind, Operator, Port, Spec};
 use scheduler_core::state::{Obstacle, Outcome, PortFault};
@@ -308,6 +308,48 @@ fn a_faulty_proxy_shows_in_the_status_of_a_service_and_of_its_users() {
     cluster.pass(10);
     let missing = Some(PortFault::ProxyMissing(host()));
     assert_eq!(faults(cluster), [missing.clone(), missing]);
+}
+
+#[test]
+fn failed_connections_show_in_the_status_and_stop_no_instance() {
+    let cluster = &mut Cluster::new(1);
+    let (db, web) = (server("db", Some(5432), &[]), server("web", None, &["db"]));
+    force(cluster, vec![put("db", db), put("web", web)]);
+    serve(cluster, 40, None);
+    let (routing, launches) = (cluster.routing.clone(), cluster.launched.len());
+    let (both, failure) = (&routing.lists[&5432], ConnectFailure::Refused);
+    let fault = |addresses: &[String]| {
+        Some(PortFault::Unanswered {
+            port: 5432,
+            host: "a0".to_owned(),
+            addresses: addresses.iter().cloned().collect(),
+            failure,
+        })
+    };
+    // A user is affected only if no instance is left.
+    for (failing, expected) in [
+        (&both[..1], [fault(&both[..1]), None]),
+        (&both[..], [fault(both), fault(both)]),
+        (&["former:1".to_owned()][..], [None, None]),
+        (&both[..], [fault(both), fault(both)]),
+        (&[][..], [None, None]),
+    ] {
+        let failing = failing.iter().map(|it| (it.clone(), failure));
+        let report = Report {
+            ports: [(5432, None)].into(),
+            failing: [(5432, failing.collect())].into(),
+            lists: routing.lists.clone(),
+            ..Report::default()
+        };
+        cluster.feed(Input::ProxyReported(proxy_on(cluster, "a0"), Some(report)));
+        cluster.pass(30);
+        let faults = ["db", "web"].map(|name| cluster.workload(name).port_fault.clone());
+        assert_eq!(faults, expected);
+        assert_eq!(
+            (&cluster.routing, cluster.launched.len()),
+            (&routing, launches)
+        );
+    }
 }
 
 fn proxy_on(cluster: &Cluster, agent: &str) -> model::TaskId {

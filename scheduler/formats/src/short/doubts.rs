@@ -4,6 +4,7 @@ use scheduler_core::spec::references::{VariableNames, references};
 use scheduler_core::spec::{Command, EnvValue, FileContent, HostPort, Network, Task};
 
 use crate::field::Field;
+use crate::status::warnings::empty_volumes;
 
 /// The words before the number of the port on which a server listens, beside those with `port`.
 const BEFORE_PORT: [&str; 5] = ["http.server", "runserver", "0.0.0.0", "--listen", "--bind"];
@@ -15,6 +16,7 @@ pub(super) fn check(field: &Field<'_>, task: &Task, is_service: bool) {
     let variables = task.variables();
     check_env(&field.get("env"), task, &variables);
     check_templates(&field.get("files"), task, &variables, is_service);
+    check_volumes(&field.get("volumes"), task);
     let command = field.get("command");
     let text = match &task.command {
         Command::Shell(text) => {
@@ -38,6 +40,16 @@ pub(super) fn check(field: &Field<'_>, task: &Task, is_service: bool) {
             "seems to listen on {number}, but checks and clients use the port in $PORT0: write that in its place, \
              and `ports: [{{publish: {number}}}]` if clients need this number"
         ));
+    }
+}
+
+/// Warns of a relative `host`, which in Compose is a lasting folder beside the file.
+fn check_volumes(list: &Field<'_>, task: &Task) {
+    let mut fields = None;
+    for (index, _, text) in empty_volumes(task) {
+        // The task's volumes begin with those of the list.
+        let fields: &Vec<_> = fields.get_or_insert_with(|| list.items().collect());
+        fields.get(index).unwrap_or(list).warn(text);
     }
 }
 

@@ -1,6 +1,42 @@
 //! The words for a published port that may not work.
 
-use scheduler_core::state::PortFault;
+use std::time::Duration;
+
+use scheduler_core::Timestamp;
+use scheduler_core::proxy::ConnectFailure;
+use scheduler_core::state::{Instance, PortFault, Workload};
+
+/// Time after a task's start in which a refused connection may only mean that a program is not ready yet.
+const START_TIME: Duration = Duration::from_secs(60);
+
+/// Returns whether a fault needs attention. Otherwise `mesos deploy` would fail for a slow start without a health check.
+pub(super) fn needs_attention(workload: &Workload, fault: &PortFault, now: Timestamp) -> bool {
+    let is_new = |it: &Instance| it.started.is_some_and(|it| now.since(it) < START_TIME);
+    match fault {
+        PortFault::Unanswered {
+            failure: ConnectFailure::Refused,
+            ..
+        } => !workload.tasks().any(is_new),
+        _ => true,
+    }
+}
+
+/// Returns whether requests to a workload, or its own, are known to fail.
+pub(super) fn has_dead_port(workload: &Workload) -> bool {
+    matches!(
+        workload.port_fault,
+        Some(PortFault::Taken { .. } | PortFault::Unanswered { .. })
+    )
+}
+
+/// Returns whether a proxy can't connect to an instance.
+pub(super) fn is_unanswered(workload: &Workload, instance: &Instance) -> bool {
+    let Some(PortFault::Unanswered { addresses, .. }) = &workload.port_fault else {
+        return false;
+    };
+    let mut own = (0..instance.ports.len()).filter_map(|it| workload.address_of(instance, it));
+    own.any(|it| addresses.contains(&it))
+}
 
 pub(super) fn summary(fault: &PortFault) -> String {
     match fault {
@@ -11,6 +47,23 @@ pub(super) fn summary(fault: &PortFault) -> String {
         }
         PortFault::ProxyFull(host) => format!("the proxy on {host} is full"),
         PortFault::Network(fault) => super::network_faults::summary(fault),
+        PortFault::Unanswered {
+            port,
+            host,
+            addresses,
+            failure,
+        } => {
+            let first = addresses.first().map_or("", String::as_str);
+            let result = match failure {
+                ConnectFailure::Refused => "refuses connections",
+                ConnectFailure::Silent => "doesn't answer",
+            };
+            let others = match addresses.len() {
+                ..=1 => String::new(),
+                count => format!(" ({count} instances fail)"),
+            };
+            format!("{first} {result} behind port {port} of {host}{others}")
+        }
     }
 }
 
@@ -34,5 +87,16 @@ pub(super) fn advice(fault: &PortFault) -> String {
         PortFault::ProxyFull(host) => {
             format!("Have the clients of {host} close connections, or use other agents.")
         }
+        PortFault::Unanswered {
+            port,
+            failure: ConnectFailure::Refused,
+            ..
+        } => format!(
+            "The program behind port {port} must listen on the number in `container`, or else on $PORT0, and not only \
+             on 127.0.0.1. If it does, see docs/operate/firewalls.md."
+        ),
+        PortFault::Unanswered { host, .. } => format!(
+            "The proxy on {host} must reach the ports of tasks on all agents: see docs/operate/firewalls.md."
+        ),
     }
 }

@@ -9,7 +9,7 @@ use scheduler_core::state::{Instance, Obstacle, Phase, Shortage, Waiting, Worklo
 use scheduler_core::{Timestamp, shell_word};
 use task_names::shown_in;
 
-use super::{VolumeStatus, awaits_promotion, result_word, rough};
+use super::{VolumeStatus, awaits_promotion, port_faults, result_word, rough};
 
 /// Time for which a launch waits for room before its service or job needs attention.
 const STUCK_DELAY: Duration = Duration::from_secs(60);
@@ -60,7 +60,7 @@ pub(super) fn service_summary(workload: &Workload, now: Timestamp) -> (Vec<Strin
         None if workload.deployment.is_some() => "deploying",
         None if is_short => "starting",
         None if wanted == 0 => "stopped",
-        None if counts.healthy > 0 => "healthy",
+        None if counts.healthy > 0 && !port_faults::has_dead_port(workload) => "healthy",
         None => "running",
     };
     parts.push(word.to_owned());

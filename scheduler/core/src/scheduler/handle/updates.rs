@@ -117,6 +117,9 @@ fn set_phase(instance: &mut Instance, reported: Phase, update: &Update, now: Tim
     if !update.addresses.is_empty() {
         instance.addresses.clone_from(&update.addresses);
     }
+    if update.image.is_some() {
+        instance.image.clone_from(&update.image);
+    }
     if reported == Phase::Running {
         instance.started.get_or_insert(now);
     }
