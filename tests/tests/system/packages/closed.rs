@@ -2,6 +2,7 @@
 
 mod daily_work;
 mod detached_batch;
+mod firewalls;
 mod full_disks;
 mod guards;
 mod identity;
