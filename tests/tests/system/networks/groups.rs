@@ -87,7 +87,7 @@ fn udp_socket(task: &Task) -> UdpSocket {
 
 /// Returns the output of a query to the resolver in the task's `resolv.conf`.
 fn lookup(task: &Task, name: &str) -> String {
-    task.run(&format!("busybox nslookup -type=a {name} 2>&1 || true"))
+    task.run(&format!("busybox nslookup -type=a {name}. 2>&1 || true"))
 }
 
 #[track_caller]
@@ -130,6 +130,8 @@ fn groups_on_one_machine_reach_only_their_own_services_also_without_the_agent() 
     );
     // Another framework asks for the network with the ID of a member. It waits for a list meanwhile.
     let offer = site.offer(0);
+    site.scheduler.call(json!({"type": "SUPPRESS"}));
+    site.scheduler.decline(&offer, 0.0);
     let mut stranger = command_task("db.1", &offer, "true");
     stranger["container"] = json!({"type": "MESOS", "network_infos": [in_group("shop")]});
     let mut execute = Command::new(program("mesos-execute"));
@@ -137,17 +139,17 @@ fn groups_on_one_machine_reach_only_their_own_services_also_without_the_agent() 
         format!("--master={}", site.master()),
         format!("--task={stranger}"),
     ]));
-    site.scheduler.decline(&offer, 0.0);
     stranger.wait_for_line("Submitted task");
 
     let (out, shop) = (json!({"name": "out"}), in_group("shop"));
     let published =
         json!({"name": "out", "port_mappings": [{"host_port": 31000, "container_port": 80}]});
     let first = site.launch(0, "db.1", &[out.clone(), shop.clone()]);
-    let second = site.launch(1, "db.2", &[out.clone(), shop.clone()]);
+    let offer = site.offer(1);
+    let second = site.launch_on(&offer, "db.2", WEB_SERVER, &[out.clone(), shop.clone()]);
     let other = site.launch(0, "other", &[out, in_group("blog")]);
     let nginx = "echo 'daemon off; master_process off; pid pid; events {} http { access_log off; resolver 127.0.0.11 valid=1s;
-        server { listen 80; location / { set $name db; proxy_pass http://$name:8080; } } }' > conf
+        server { listen 80; location / { set $name db; proxy_pass http://$name; } } }' > conf
         exec /usr/sbin/nginx -e stderr -p $PWD -c conf";
     let offer = site.offer(1);
     let web = site.launch_on(&offer, "web", nginx, &[published, shop]);
@@ -194,15 +196,18 @@ fn groups_on_one_machine_reach_only_their_own_services_also_without_the_agent() 
     stranger.wait_for_line("has not listed it in the group 'shop'");
 
     site.agents.iter_mut().for_each(Agent::kill);
-    second.run("busybox httpd -p 8080 -h /etc");
     wait_until("nginx listens", || TcpStream::connect((ip, 31000)).is_ok());
     assert_eq!(http::get((ip, 31000).into(), "/hostname").text(), "db.2\n");
     echo(&mut kept).unwrap();
-    site.run(0, "nft flush ruleset");
+    site.run(
+        0,
+        "iptables-save > /run/mesos-networks/.rules; nft flush ruleset",
+    );
     for outside in [host, other.namespace()] {
         let error = connect(&outside, ([10, 77, 1, 2], PORT)).unwrap_err();
         assert_eq!(error.kind(), ErrorKind::ConnectionRefused);
     }
+    site.run(0, "iptables-restore /run/mesos-networks/.rules");
 
     // The next agents have the lists, start the resolvers again, and reset connections to a member that is gone.
     site.run(0, "for it in /run/mesos-networks/*/*/resolver.pid; do kill $(grep -o '[0-9]*' $it | head -n 1); done");

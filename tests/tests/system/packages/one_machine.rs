@@ -84,7 +84,8 @@ fn a_task_outlives_an_upgrade_under_cgroups_2() {
         wait_until '! kill -0 $task'
         systemctl stop mesos-membership mesos-scheduler mesos-master
         busybox depmod
-        TEST_PARTS='root containers' /usr/bin/deps/system a_tunnel_joins_two_machines | grep '1 passed'
+        TEST_PARTS='root containers' /usr/bin/deps/system a_tunnel_joins_two_machines 2>&1 | tee tunnel.log
+        grep -q '1 passed' tunnel.log
         [ -e /sys/module/wireguard ]
         touch done",
         tests::page::PRELUDE
