@@ -137,19 +137,23 @@ fn confine_in_image<'a>(
     info: &'a LaunchInfo,
     root: &'a Root,
 ) -> Result<&'a [String], StepError> {
-    let (mut arguments, mut socket) = (&info.arguments, None);
+    let (mut arguments, mut side) = (&info.arguments, None);
     if let Some(of_first) = &root.first_process {
-        (arguments, socket) =
-            match first_process::reserve(system).map_err(failed("start process 1"))? {
-                Side::Parent(socket) => (arguments, Some(socket)),
-                Side::FirstProcess(socket) => (of_first, Some(socket)),
-            };
+        let reserved = first_process::reserve(system).map_err(failed("start process 1"))?;
+        if matches!(reserved, Side::FirstProcess(_)) {
+            arguments = of_first;
+        }
+        side = Some(reserved);
     }
     root::enter_folder(system, &root.sandbox.join(&info.folder))?;
     drop_privileges(system, info)?;
-    // So far it is the host's `/dev/null`, which `chmod /dev/stdin` would change.
-    let replaced = match socket {
-        Some(socket) => system.set_input(&socket),
+    if let Some(Side::FirstProcess(socket)) = &side {
+        let sent = system.send_ready(socket);
+        sent.map_err(failed("tell the executor that process 1 is ready"))?;
+    }
+    // So far the standard input is the host's `/dev/null`, which `chmod /dev/stdin` would change.
+    let replaced = match side {
+        Some(Side::Parent(socket) | Side::FirstProcess(socket)) => system.set_input(&socket),
         None => system.open_input(Input::Empty),
     };
     replaced.map_err(failed("open the standard input in the image"))?;

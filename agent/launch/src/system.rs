@@ -53,6 +53,10 @@ pub(crate) trait System {
     fn socket_pair(&mut self) -> io::Result<(Self::Place, Self::Place)>;
     /// Makes a socket the standard input.
     fn set_input(&mut self, socket: &Self::Place) -> io::Result<()>;
+    /// Sends one byte, which ends [`await_ready`](Self::await_ready) at the other socket.
+    fn send_ready(&mut self, socket: &Self::Place) -> io::Result<()>;
+    /// Waits for that byte. Fails if the other socket is closed first.
+    fn await_ready(&mut self, socket: &Self::Place) -> io::Result<()>;
     fn setsid(&mut self) -> io::Result<()>;
     /// Makes the standard input the terminal of the session.
     fn take_terminal(&mut self) -> io::Result<()>;
@@ -221,6 +225,19 @@ impl System for Linux {
 
     fn set_input(&mut self, socket: &Place) -> io::Result<()> {
         Ok(rustix::stdio::dup2_stdin(&socket.0)?)
+    }
+
+    fn send_ready(&mut self, socket: &Place) -> io::Result<()> {
+        rustix::io::write(&socket.0, &[0])?;
+        Ok(())
+    }
+
+    fn await_ready(&mut self, socket: &Place) -> io::Result<()> {
+        let mut byte = [0_u8];
+        match rustix::io::read(&socket.0, byte.as_mut_slice())? {
+            0 => Err(io::Error::other("it has ended")),
+            _ => Ok(()),
+        }
     }
 
     fn setsid(&mut self) -> io::Result<()> {

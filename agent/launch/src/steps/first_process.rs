@@ -28,10 +28,15 @@ pub(super) enum Side<Place> {
 }
 
 /// Starts process 1 of a nested PID namespace, in the container's root. All later children of the parent join it.
+///
+/// The parent returns only after process 1 has [sent](System::send_ready) that it is confined. The task can replace
+/// the parent's program, which must never see the new `/proc` while the kernel's settings in it are writable.
 pub(super) fn reserve<S: System>(system: &mut S) -> io::Result<Side<S::Place>> {
     let (one, other) = system.socket_pair()?;
     system.unshare(CloneFlags::CLONE_NEWPID)?;
     if system.fork()?.is_some() {
+        drop(other);
+        system.await_ready(&one)?;
         return Ok(Side::Parent(one));
     }
     system.setsid()?;

@@ -124,7 +124,9 @@ pub(super) fn create<S: System>(
     let etc = system.open_in_root(&top, Path::new("/etc"), Missing::CreateFolder);
     let linked = etc.and_then(|etc| system.symlink(&etc, "mtab", "/proc/mounts"));
     linked.map_err(failed("link /etc/mtab in the image"))?;
-    protect_kernel(system, &top).map_err(failed("protect /proc in the image"))?;
+    let empty = system.open_in_root(&top, Path::new("/dev/null"), Missing::Fail);
+    let protected = empty.and_then(|empty| protect_kernel(system, &top, &empty));
+    protected.map_err(failed("protect /proc in the image"))?;
     for folder in [&root.sandbox, &info.folder] {
         let created = system.open_in_root(&top, folder, Missing::CreateFolder);
         created.map_err(failed(format!(
@@ -218,27 +220,41 @@ fn add_devices<S: System>(system: &mut S, root: &Root, top: &S::Place) -> io::Re
     links.try_for_each(|(name, content)| system.symlink(&folder, name, content))
 }
 
-fn protect_kernel<S: System>(system: &mut S, top: &S::Place) -> io::Result<()> {
-    let open =
-        |system: &mut S, path: &str| system.open_in_root(top, Path::new(path), Missing::Fail);
+/// Makes the kernel's settings read-only, and covers its data. Files are covered by `empty`.
+fn protect_kernel<S: System>(system: &mut S, top: &S::Place, empty: &S::Place) -> io::Result<()> {
     for path in READ_ONLY {
-        if let Ok(place) = open(system, path) {
+        if let Some(place) = open_if_present(system, top, path)? {
             system.bind(&place, &place)?;
-            let mounted = open(system, path)?;
+            let mounted = system.open_in_root(top, Path::new(path), Missing::Fail)?;
             system.make_read_only(&mounted)?;
         }
     }
-    let empty = open(system, "/dev/null")?;
     for path in MASKED {
-        match open(system, path) {
-            Ok(place) if system.is_folder(&place)? => {
+        match open_if_present(system, top, path)? {
+            Some(place) if system.is_folder(&place)? => {
                 system.mount("tmpfs", &place, ONLY_DATA | MountFlags::RDONLY, "mode=555")?;
             }
-            Ok(place) => system.bind(&empty, &place)?,
-            Err(_) => {}
+            Some(place) => system.bind(empty, &place)?,
+            None => {}
         }
     }
     Ok(())
+}
+
+/// Returns `None` for a path that the task can't reach either. Any other error must stop the launch, since a task can
+/// cause one by its limit on open files.
+fn open_if_present<S: System>(
+    system: &mut S,
+    top: &S::Place,
+    path: &str,
+) -> io::Result<Option<S::Place>> {
+    use io::ErrorKind::{NotADirectory, NotFound, PermissionDenied};
+    match system.open_in_root(top, Path::new(path), Missing::Fail) {
+        Err(error) if matches!(error.kind(), NotFound | NotADirectory | PermissionDenied) => {
+            Ok(None)
+        }
+        opened => opened.map(Some),
+    }
 }
 
 /// Mounts the sandbox with the volumes in it, and leaves the file systems of the host.
@@ -275,8 +291,10 @@ pub(super) fn renew_proc(system: &mut impl System) -> io::Result<()> {
     system.enter_proc()?;
     let top = system.open(Path::new("/"))?;
     let covered = system.open_in_root(&top, Path::new("/proc"), Missing::Fail)?;
+    // Before the mount: a volume can make this a link into `/proc`, where nothing is covered at first.
+    let empty = system.open_in_root(&top, Path::new("/dev/null"), Missing::Fail)?;
     system.mount("proc", &covered, ONLY_DATA, "")?;
-    protect_kernel(system, &top)
+    protect_kernel(system, &top, &empty)
 }
 
 /// Enters the working directory in the new root. As with Docker, it may be closed to the task's user.

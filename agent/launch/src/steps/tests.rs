@@ -199,6 +199,7 @@ fn the_root_changes_after_all_mounts_and_before_privileges_are_dropped() {
         "read-only /proc/sys",
         "chdir /app",
         "user 7",
+        "send ready",
         "input other",
         r#"exec /bin/tool ["first"]"#,
     ] {

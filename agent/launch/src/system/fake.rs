@@ -50,6 +50,14 @@ impl System for FakeSystem {
         self.call(format!("input {}", socket.display()))
     }
 
+    fn send_ready(&mut self, _: &PathBuf) -> io::Result<()> {
+        self.call("send ready")
+    }
+
+    fn await_ready(&mut self, _: &PathBuf) -> io::Result<()> {
+        self.call("await ready")
+    }
+
     fn setsid(&mut self) -> io::Result<()> {
         self.call("setsid")
     }
