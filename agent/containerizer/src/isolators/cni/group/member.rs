@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::net::Ipv4Addr;
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 use group_network::{List, Subnet};
@@ -92,10 +92,13 @@ impl Member {
     pub(super) fn write_hosts(&self, list: &List) -> Result<(), IsolatorError> {
         let path = self.folder.join("hosts");
         let write = || {
-            let (file, mut former) = (
-                File::options().read(true).write(true).open(&path)?,
-                Vec::new(),
-            );
+            // The container's root owns the file. With a lease on it, it could block this call and all other groups.
+            let file = File::options()
+                .read(true)
+                .write(true)
+                .custom_flags(libc::O_NONBLOCK)
+                .open(&path)?;
+            let mut former = Vec::new();
             (&file).take(MAX_HOSTS_BYTES).read_to_end(&mut former)?;
             let text = rules::hosts(&String::from_utf8_lossy(&former), &self.hostname, list);
             if text.as_bytes() != former {
