@@ -65,7 +65,9 @@ impl Definitions {
                  `{KEY}: true` in the short form, or `false` if you mean that"
             );
             let path = "name".to_owned();
-            (!it.origins.0.contains_key(KEY)).then(|| it.origins.locate(&Problem { path, message }))
+            // A member that is updated by Marathon's JSON stays one without the key.
+            let is_unstated = !it.spec.is_member() && !it.origins.0.contains_key(KEY);
+            is_unstated.then(|| it.origins.locate(&Problem { path, message }))
         };
         let warnings = self.workloads.iter().filter_map(warning);
         warnings.take(MAX_FINDINGS).collect()
