@@ -254,7 +254,8 @@ impl Cni {
 }
 
 impl Isolator for Cni {
-    /// Reads the stored lists of groups. Otherwise it only warns, because a network's own daemon often writes its configuration after the agent has started.
+    /// Reads the stored lists of groups. Only warns of faulty networks, because a network's own daemon often writes
+    /// its configuration after the agent has started.
     fn check_settings(&self) -> Result<(), IsolatorError> {
         self.0.groups.restore(&self.0.root)?;
         if let Some(folder) = &self.0.options.config_dir {

@@ -144,7 +144,7 @@ pub struct Container {
     /// The rules for its image and volumes: Docker's in the short form.
     #[serde(skip_serializing_if = "ImageRules::is_apache")]
     pub rules: ImageRules,
-    /// Whether the image also has Docker's process 1 and variables, and a host name that lasts as long as its data.
+    /// Whether the entry point is process 1, `HOST` and `PORT` are left to the image, and the host name stays with the data.
     /// Like the rules, this changes only with a rollout, so it is `false` in what releases before 1.13 have stored.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub docker_defaults: bool,

@@ -273,7 +273,7 @@ pub(super) fn wanted(shortage: Shortage) -> String {
         Shortage::Ability(ability) => &format!("an agent with {}", ability.description()),
         Shortage::Network => "an agent that can have a private network",
         Shortage::Tunnel => {
-            "the machine that its group is on, or for the packages wireguard-tools and wireguard-go on both machines"
+            "room on its group's machine, or a tunnel to another (install wireguard-tools and wireguard-go on both)"
         }
         Shortage::Address => "a free address in its private network",
         Shortage::Cpus => "CPUs",

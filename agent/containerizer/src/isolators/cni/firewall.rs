@@ -47,9 +47,9 @@ pub(super) struct Counters {
 /// A container that has joined its networks.
 struct Watched {
     attachments: Attachments,
-    /// The mentions while it had all its rules. At first one for each table in which it should have any.
+    /// The counts at the last check that found all its rules. Starts at 1 for each table in which it has made rules.
     expected: Mentions,
-    /// Number of restorations since it last had these.
+    /// Number of restorations in a row that have not reached `expected`.
     attempts: u8,
 }
 

@@ -68,7 +68,7 @@ struct State {
 impl Groups {
     /// `has_bridge` tells whether the agent can give containers a way out.
     pub(super) fn new(work_dir: &Path, tool_timeout: Duration, has_bridge: bool) -> Self {
-        // No earlier agent has used this version.
+        // Versions start at the current time, so that they differ from those before a restart.
         let now = SystemTime::now().duration_since(UNIX_EPOCH);
         let lists = Lists::new(now.map_or(0, |it| it.as_micros() as u64));
         Self {
@@ -225,7 +225,7 @@ impl Groups {
         self.machine
             .check_programs()
             .map_err(|it| refuse(&it.to_string()))?;
-        // The agent sets these. A task's own variables are not among them.
+        // The IDs can be trusted: only the agent sets these variables, and a task's own are in its command.
         let variable = |name: &str| {
             let found = config.environment.iter().find(|it| it.0 == name);
             found.map_or("", |it| it.1.as_str())

@@ -85,7 +85,7 @@ impl Pipeline {
         self.find_sandbox()
     }
 
-    /// Finds the process whose namespaces the helper will join. Returns the parent's command, which is mostly the same.
+    /// Finds the process whose namespaces the helper will join. Returns the process of the parent's command.
     fn find_parent(&mut self) -> Result<ProcessId, LaunchError> {
         let parent = self.parent()?;
         let missing = || LaunchError::NoParent(parent.id.clone());

@@ -49,7 +49,7 @@ impl NetworkHandler<'_> {
         }
     }
 
-    /// Does so for the master's new list of agents.
+    /// Handles the master's new list of agents: forgets those that have left, and [asks](Self::ask) the others.
     pub(crate) fn agents_listed(&mut self, now: Timestamp) {
         let agents = &*self.agents;
         (self.routers).forget_agents(|it| agents.get(&it.id).is_some());

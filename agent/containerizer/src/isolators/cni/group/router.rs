@@ -125,7 +125,7 @@ impl<'a> Router<'a> {
         replace(&self.folder.join("subnet"), &subnet.to_string())
     }
 
-    /// Puts the services and members of a list into effect. Runs no program if they are.
+    /// Puts the services and members of a list into effect. Runs no program if nothing has changed.
     pub(super) async fn apply(&self, list: &List) -> Result<(), IsolatorError> {
         if !self.exists() {
             let folder = self.folder.display();

@@ -25,7 +25,7 @@ use crate::isolator::IsolatorError;
 const START_TIMEOUT: Duration = Duration::from_secs(10);
 const START_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
-/// Puts the machines of a list into effect. Runs no program if they are.
+/// Makes the other machines of a list the tunnel's peers. Runs no program if nothing has changed.
 pub(super) async fn apply(router: &Router<'_>, list: &List) -> Result<(), IsolatorError> {
     let Some(peers) = peers::of(list, &router.clients()) else {
         return Ok(());
@@ -81,7 +81,7 @@ pub(super) async fn unanswered(
 
 /// Removes the link, if there is one. Its port is free afterwards.
 pub(super) async fn remove(router: &Router<'_>) -> Result<(), IsolatorError> {
-    // They may be missing.
+    // The two files may be missing.
     let _ = fs::remove_file(settings_file(router));
     program(router).stop().await;
     let _ = fs::remove_file(control_socket(router));
@@ -94,7 +94,7 @@ pub(super) async fn remove(router: &Router<'_>) -> Result<(), IsolatorError> {
 }
 
 async fn create(router: &Router<'_>, identity: &Identity, port: u16) -> Result<(), IsolatorError> {
-    // `wireguard-go` would not tell.
+    // `wireguard-go` doesn't report a port that is in use.
     if let Err(error) = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, port)) {
         return Err(invalid(format!(
             "the tunnel can't use its UDP port {port}: {error}; end the program that `ss -ulp` shows there"

@@ -60,7 +60,7 @@ struct Routed {
 #[derive(Debug, Clone)]
 pub(crate) struct Place {
     pub(crate) agent: Arc<Agent>,
-    /// Whether the master reaches it. Nothing waits for any other.
+    /// Whether the master reaches the agent. No rollout waits for an unreachable one.
     pub(crate) is_reachable: bool,
 }
 
@@ -95,7 +95,8 @@ impl Routers {
         mem::take(&mut self.stale)
     }
 
-    /// Asks an agent for its abilities, unless it has all and has not registered anew since. Returns its last answer.
+    /// Asks an agent whether it can have networks, and returns its last answer. Asks again only after the agent has
+    /// registered anew, or every [`RECHECK_INTERVAL`] while it lacks something.
     pub(crate) fn ask(&mut self, known: &KnownAgent, now: Timestamp) -> NetworkSupport {
         let Some(address) = known.agent.daemon() else {
             return NetworkSupport::Unknown;
@@ -360,7 +361,7 @@ impl Routers {
         turn: &mut Turn<'_, '_>,
     ) {
         for address in mem::take(&mut self.due) {
-            // With the time in it, no answer to an earlier leader at this address has the ID.
+            // IDs keep up with the clock, so that a late answer to an earlier leader matches no update of this one.
             self.last_id = (self.last_id + 1).max(turn.now.0.saturating_mul(1000));
             let link = self.links.get_mut(&address);
             if let Some(update) =
