@@ -206,6 +206,15 @@ fn the_root_changes_after_all_mounts_and_before_privileges_are_dropped() {
         assert!(rest.any(|call| call == step), "{step}: {calls:#?}");
         assert_eq!(run(&info, &[(step, libc::EPERM)]).0.last().unwrap(), step);
     }
+    // The executor doesn't start if process 1 ends before it is confined.
+    let mut parent = FakeSystem {
+        child: Some(Pid::from_raw(2)),
+        failures: vec![("await ready", libc::EPIPE)],
+        ..FakeSystem::default()
+    };
+    let error = execute(&mut parent, &info).to_string();
+    assert!(error.starts_with("Failed to start process 1"), "{error}");
+    assert_eq!(parent.calls.last().unwrap(), "await ready");
 }
 
 #[test]
