@@ -18,6 +18,7 @@ mod netlink;
 mod plugin;
 mod port_mapper;
 mod result;
+pub(super) mod source_filter;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, DirBuilder};
@@ -37,7 +38,7 @@ use rustix::process::geteuid;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::IsolatorOptions;
+use super::{IsolatorOptions, confinement};
 use crate::blocking;
 use crate::container::{Container, Kind};
 use crate::containerizer::{Answer, NetworkLoad};
@@ -173,7 +174,13 @@ impl Cni {
             .into_iter()
             .chain(&results)
             .flat_map(|it| &it.addresses);
-        let address = addresses.copied().min_by_key(IpAddr::is_ipv6);
+        let addresses: Vec<_> = addresses.copied().collect();
+        if confinement::relies_on_confinement(new)
+            && let Err(error) = source_filter::install(&self.0.plugins, &folder, &addresses).await
+        {
+            tracing::warn!(%id, %error, "the image gets no raw socket for ping; is nftables installed?");
+        }
+        let address = addresses.into_iter().min_by_key(IpAddr::is_ipv6);
         let dns = joined.iter().map(|(it, result)| self.0.dns(it, result));
         files::write(&folder, hostname, address, &dns.collect::<Vec<_>>())?;
         member.iter().try_for_each(|it| groups.give_names(it))?;

@@ -14,6 +14,7 @@ use messages::v1::{DeviceAccess, LinuxInfo};
 use rustix::process::Pid;
 use rustix::thread::CapabilitySet;
 
+use super::cni::source_filter;
 use super::devices::Devices;
 use super::{IsolatorOptions, capabilities};
 use crate::cgroups::Cgroups;
@@ -117,7 +118,7 @@ fn confine(new: NewContainer<'_>) -> Result<Additions, IsolatorError> {
 }
 
 /// Returns whether the image's user may have more rights than the task's own.
-fn relies_on_confinement(new: NewContainer<'_>) -> bool {
+pub(super) fn relies_on_confinement(new: NewContainer<'_>) -> bool {
     let record = new.container.record.get();
     record
         .images
@@ -126,11 +127,13 @@ fn relies_on_confinement(new: NewContainer<'_>) -> bool {
         .any(|it| it.relies_on_confinement)
 }
 
-/// Returns whether a container gets `NET_RAW` although its task is not root, with the filter of [`raw_sockets`].
+/// Returns whether a container gets `NET_RAW` although its task is not root. The filters of [`raw_sockets`] and
+/// [`source_filter`] then keep it from forging packets.
 fn may_only_ping(new: NewContainer<'_>) -> bool {
+    let namespace = new.launch.network_namespace.as_deref();
     relies_on_confinement(new)
         && new.container.kind == Kind::Plain
-        && new.launch.network_namespace.is_some()
+        && namespace.is_some_and(source_filter::is_installed)
 }
 
 /// Returns Docker's capabilities, unless `linux/capabilities` has granted a request for others. Without effective
