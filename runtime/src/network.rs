@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use crate::platform::{IoFuture, Platform, Transport};
 use rand::rngs::StdRng;
+use runtime_core::Message as _;
 use runtime_core::libprocess::{Incoming, TLS_HANDSHAKE};
 use tokio::time::timeout;
 use tracing::{debug, warn};
@@ -14,7 +15,9 @@ use tracing::{debug, warn};
 use crate::limits::Limits;
 use crate::metrics::{Counter, Metrics};
 use crate::node::Node;
+use crate::observe::is_request;
 use crate::peer::control::is_control_message;
+use crate::request::NoResponse;
 use crate::tls::{MessageGuard, PeerCertificate, Tls, TlsError, check_sender};
 use crate::world::{Socket, World};
 
@@ -177,7 +180,7 @@ impl Node {
 
     /// Makes all messages of other nodes need a certificate for their sender's address, and lets `guard` decide about
     /// them. It gets the certificate and the message's name, and returns the reason for a refusal. Only the first
-    /// guard counts.
+    /// guard counts. The nodes' own messages about links, refusals and heartbeats need only the certificate.
     pub fn guard_messages(
         &self,
         guard: impl Fn(&PeerCertificate, &str) -> Result<(), String> + Send + Sync + 'static,
@@ -209,7 +212,9 @@ impl Node {
             return Ok(());
         }
         let guard = self.inner.network.message_guard.get();
-        let guard = guard.filter(|_| !is_control_message(&message.name));
+        // It stands for a response, and can only end the request whose random name it knows.
+        let ends_request = message.name == NoResponse::NAME && is_request(message.to.as_str());
+        let guard = guard.filter(|_| !is_control_message(&message.name) && !ends_request);
         check_sender(certificate, message, guard.map(Box::as_ref)).inspect_err(|reason| {
             self.inner.network.refused_messages.increment();
             let (from, name) = (message.from.to_string(), &message.name);
