@@ -124,6 +124,7 @@ fn a_served_actor_takes_its_nodes_settings_and_ends_with_its_future() {
 /// Prints its node's port when its timer fires, and stops.
 struct BriefExecutor(ExecutorDriver);
 
+#[allow(clippy::print_stdout, reason = "the parent process reads it")]
 impl Actor for BriefExecutor {
     const KIND: &'static str = "executor";
 
