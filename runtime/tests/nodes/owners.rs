@@ -267,7 +267,7 @@ async fn shutdown_frees_everything(http_threads: usize) {
     std::net::TcpListener::bind(there.address()).unwrap();
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_shutdown_frees_the_port_and_the_threads() {
     for http_threads in [0, 2] {
         let test = tokio::spawn(shutdown_frees_everything(http_threads));
@@ -290,7 +290,16 @@ fn an_actor_can_shut_its_own_node_down() {
 }
 
 #[tokio::test]
-async fn run_works_inside_tokio_and_inside_itself() {
+async fn run_works_inside_tokio_with_one_thread() {
+    run_twice_nested();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn run_works_inside_tokio_with_many_threads() {
+    tokio::spawn(async { run_twice_nested() }).await.unwrap();
+}
+
+fn run_twice_nested() {
     let ask = async || {
         let (node, sender) = (node().await, mpsc::unbounded_channel().0);
         let actor = node.spawn("actor", parent(&sender, 0)(), Placement::OwnThread);
