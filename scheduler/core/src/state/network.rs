@@ -43,7 +43,7 @@ pub enum NetworkSupport {
     /// It has not been asked, or its answer is on the way.
     #[default]
     Unknown,
-    /// It has never answered this leader, which proves nothing.
+    /// It has not answered in time, which proves nothing.
     Silent,
     /// It can.
     Present,

@@ -221,7 +221,10 @@ impl<'a> RoleOffers<'a> {
             let index = self.by_agent.get(&known.agent.id)?;
             Some(!used.borrow().contains(index) && !rooms.borrow().get(*index)?.fits(task))
         };
-        let may_offer_more = |known: &&KnownAgent| is_quota_limited(known) != Some(false);
+        // An agent's word on private networks may come after its offer.
+        let may_offer_more = |known: &&KnownAgent| {
+            is_quota_limited(known) != Some(false) || !known.agent.confirms_network(task)
+        };
         let best_elsewhere = |placing: &Placing<'_>| match list {
             _ if !may_wait => None,
             ListState::Pending => Some(Rank::default()),

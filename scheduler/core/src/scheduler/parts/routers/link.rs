@@ -73,8 +73,8 @@ impl Link {
     pub(super) fn support(&self) -> NetworkSupport {
         match self.facts.as_ref().map(|it| &it.obstacle) {
             Some(Some(obstacle)) => NetworkSupport::Missing(obstacle.clone()),
+            _ if self.is_silent => NetworkSupport::Silent,
             Some(None) => NetworkSupport::Present,
-            None if self.is_silent => NetworkSupport::Silent,
             None => NetworkSupport::Unknown,
         }
     }
