@@ -79,7 +79,7 @@ async fn answer_probes(mut address: SocketAddr) {
         Ok(socket) => socket,
         Err(error) => {
             return warn!(
-                "cannot use --network_probe_port, so `mesos doctor` will report closed UDP ports: {error}"
+                "cannot use --network_probe_port, so `mesos join` will report closed UDP ports: {error}"
             );
         }
     };
