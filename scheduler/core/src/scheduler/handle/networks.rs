@@ -240,7 +240,8 @@ impl NetworkHandler<'_> {
             .routers
             .places(group)
             .filter(|(it, _)| machines.contains(&it.ip()));
-        let kept = kept.map(|(_, place)| &place.agent);
+        let holders = (machines.iter()).flat_map(|it| self.routers.holders_on(*it, group));
+        let kept = kept.map(|(_, place)| &place.agent).chain(holders);
         let agent_of = |task: &TaskId| {
             self.agents
                 .get(self.store.restored.as_ref()?.tasks.get(task)?)

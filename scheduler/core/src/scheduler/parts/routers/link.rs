@@ -166,6 +166,11 @@ impl Link {
         self.version = Some(report.version);
         match pending.changes {
             None => {
+                // A removal that was decided before the first read may hit members that a lost state has launched.
+                // The agent drops an unused list by itself.
+                if self.held.is_none() {
+                    self.wanted.retain(|_, list| list.is_some());
+                }
                 let lists = report.groups.iter_mut();
                 let lists = lists.filter_map(|(group, it)| Some((group.clone(), it.list.take()?)));
                 self.held = Some(lists.map(|(group, list)| (group, list.into())).collect());

@@ -183,6 +183,17 @@ impl Routers {
         self.links.values().filter_map(|it| it.held()?.get(group))
     }
 
+    /// Returns the agents on a machine that have a list of a group.
+    pub(crate) fn holders_on(&self, machine: IpAddr, group: &Name) -> Vec<&Arc<Agent>> {
+        let Ok(name) = group.network_name() else {
+            return Vec::new();
+        };
+        let here = SocketAddr::new(machine, 0)..=SocketAddr::new(machine, u16::MAX);
+        let links = self.links.range(here).map(|(_, link)| link);
+        let holders = links.filter(|link| link.held().is_some_and(|it| it.contains_key(&name)));
+        holders.map(|link| &link.agent).collect()
+    }
+
     /// Returns the keys of those machines of these agents that answer.
     pub(crate) fn keys<'a>(
         &self,
