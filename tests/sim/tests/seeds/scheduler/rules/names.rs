@@ -4,7 +4,7 @@
 //! A list goes only to the agents of its group. A task keeps its address and its place in the lists until it ends, also
 //! through a restore. The scheduler never stops the last instance that an agent knows.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
@@ -25,6 +25,8 @@ pub struct Names {
     /// The first address of each service and of each task.
     services: BTreeMap<usize, Ipv4Addr>,
     tasks: BTreeMap<TaskId, Ipv4Addr>,
+    /// Each agent with the tasks that its lists have ever had.
+    listed: BTreeSet<(usize, String)>,
     /// The first connection that has failed beside each task. The scheduler may have been about to kill that task.
     failed: BTreeMap<TaskId, (Duration, String)>,
 }
@@ -40,6 +42,13 @@ fn address_in(list: &List, task: &Task) -> Option<Ipv4Addr> {
 }
 
 impl Names {
+    /// Returns whether a restore has lost a task's address before its agent got it. A real agent would not start that
+    /// task, but the simulated ones wait for no list.
+    fn never_joined(&self, task: &Task, truth: &Truth) -> bool {
+        let entry = (task.launch.agent, task.launch.task.as_str().to_owned());
+        truth.is_forgotten(task) && !self.listed.contains(&entry)
+    }
+
     fn leads_to(&self, client: &Task, task: &Task) -> bool {
         let list = self.lists.get(&(client.launch.agent, task.workload()));
         list.is_some_and(|list| {
@@ -89,7 +98,9 @@ impl Names {
             assigned.is_some_and(|(id, _)| truth.agent_ids.get(id) == Some(&agent))
         };
         let mut members = list.machines.values().flat_map(|it| it.members.keys());
-        if !members.any(|it| is_here(it.as_str())) {
+        let has_unlisted = (truth.tasks_of(workload))
+            .any(|it| it.launch.agent == agent && self.never_joined(it, truth));
+        if !has_unlisted && !members.any(|it| is_here(it.as_str())) {
             return Some(format!(
                 "agent {agent} has no member of w{workload}, and has got its list"
             ));
@@ -133,6 +144,10 @@ impl Names {
         let mut all = 0..truth.wishes.len();
         let workload = all.find(|it| workloads::group(*it) == group.as_str())?;
         let broken = list.and_then(|it| self.check_list(agent, workload, it, truth));
+        for machine in list.iter().flat_map(|it| it.machines.values()) {
+            let members = machine.members.keys();
+            (self.listed).extend(members.map(|it| (agent, it.as_str().to_owned())));
+        }
         self.lists.remove(&(agent, workload));
         self.lists
             .extend(list.map(|it| ((agent, workload), it.clone())));
@@ -183,7 +198,9 @@ impl Rule for Names {
             let all = || truth.tasks_of(task.workload());
             for client in all().filter(|it| it.runs()) {
                 let is_known = task.serves_from < Some(horizon) && client.started < Some(horizon);
-                let excuse = if is_due(task, truth) {
+                let excuse = if self.never_joined(task, truth) || self.never_joined(client, truth) {
+                    (true, "a real agent would not have started the task")
+                } else if is_due(task, truth) {
                     (!is_known, "the task or the client may be too new")
                 } else {
                     (true, "the task was out of reach")
@@ -219,6 +236,10 @@ impl Rule for Names {
                 report.statuses[task.workload()].as_ref()?,
             );
             let mut clients = truth.tasks_of(task.workload()).filter(|it| it.serves());
+            if (truth.tasks_of(task.workload())).any(|it| it.runs() && self.never_joined(it, truth))
+            {
+                return None;
+            }
             let is_sound =
                 status["network_fault"].is_null() && clients.all(|it| self.leads_to(it, task));
             (!is_sound).then(|| format!("not all members reach {id}. The status is {status}"))
