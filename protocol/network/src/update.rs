@@ -55,6 +55,8 @@ pub struct GroupReport {
     pub failure: Option<String>,
     /// The machines with which the tunnel has had no handshake: for 15 seconds at first, later for 3 minutes.
     pub silent: BTreeSet<IpAddr>,
+    /// The machines without a handshake right now, also those that have only just joined.
+    pub unanswered: BTreeSet<IpAddr>,
 }
 
 /// Something that a machine lacks. Its text has the remedy.

@@ -1,7 +1,7 @@
 //! The instances that get the new connections to a workload's names in its private network.
 
 use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use group_network::{HostName, List};
 use model::TaskId;
@@ -29,6 +29,17 @@ pub(crate) struct RouterFacts<'a> {
     /// The list that it has confirmed.
     pub(crate) list: Option<&'a List>,
     pub(crate) is_silent: bool,
+    /// The machines that its tunnel doesn't reach, if it has said so.
+    pub(crate) unanswered: Option<&'a BTreeSet<IpAddr>>,
+}
+
+impl RouterFacts<'_> {
+    /// Returns whether nothing is known to block the way to a member.
+    fn reaches(&self, member: &Ipv4Addr) -> bool {
+        let unanswered = self.unanswered.into_iter().flatten();
+        let mut machines = unanswered.filter_map(|it| self.list?.machines.get(it));
+        !machines.any(|it| it.members.values().any(|own| own == member))
+    }
 }
 
 /// The instances behind a workload's names while its plan is made.
@@ -62,8 +73,8 @@ impl<'a> Backends<'a> {
         self.facts.as_ref()
     }
 
-    /// Returns the reason why an instance must stay: it is the last address that some agent knows, and that agent may
-    /// still learn another one.
+    /// Returns the reason why an instance must stay: it is the last address that some agent knows and reaches, and that
+    /// agent may still learn or reach another one.
     pub(super) fn holds(&self, instance: &Instance) -> Option<Obstacle> {
         let facts = self.facts()?;
         let own = facts.network.address_of(instance)?;
@@ -74,7 +85,8 @@ impl<'a> Backends<'a> {
                 || self.known_to(router).is_some_and(|known| {
                     (has_others || router.is_silent)
                         && known.contains(&own)
-                        && !known.iter().any(is_other)
+                        && router.reaches(&own)
+                        && !known.iter().any(|it| is_other(it) && router.reaches(it))
                 })
         };
         facts.routers.iter().find(needs_it).map(behind)
@@ -90,7 +102,10 @@ impl<'a> Backends<'a> {
     /// Returns an agent that answers, and on which the name doesn't lead to an instance yet.
     pub(super) fn unserved(&self) -> Option<Obstacle> {
         let facts = self.facts().filter(|_| !self.staying.is_empty())?;
-        let serves = |it| (self.known_to(it)).is_some_and(|it| !it.is_disjoint(&self.staying));
+        let serves = |router: &RouterFacts<'a>| {
+            let mut known = self.known_to(router).into_iter().flatten();
+            known.any(|it| self.staying.contains(it) && router.reaches(it))
+        };
         let mut awaited = facts.routers.iter().filter(|it| !it.is_silent);
         awaited.find(|it| !serves(it)).map(behind)
     }

@@ -126,7 +126,8 @@ pub enum Obstacle {
     VolumesMoving(String),
     /// A singleton's task on this host has to end before the next one starts.
     Ending(String),
-    /// The agent on this host has not confirmed the latest list of the private network.
+    /// The agent on this host has not confirmed the latest list of the private network, or its tunnel to the listed
+    /// instances is not up.
     NetworkBehind(String),
     /// Most instances fail their health checks, so they are replaced one at a time.
     MostFailing,

@@ -202,6 +202,21 @@ fn an_instance_stays_while_a_silent_agent_knows_no_other() {
 }
 
 #[test]
+fn an_instance_stays_while_the_tunnel_to_its_successor_is_blocked() {
+    let mut cluster = shop();
+    router(&mut cluster, "a1").blocked = [address("a2").ip()].into();
+    let deployment = cluster.start(put("shop/db", member("new", "a2")));
+    cluster.pass(60);
+    let db = cluster.workload("shop/db");
+    assert_eq!(db.obstacle, Some(Obstacle::NetworkBehind("a1".to_owned())));
+    assert!(reached(&cluster, "a1", "db").contains(&"db".to_owned()));
+
+    router(&mut cluster, "a1").blocked.clear();
+    assert_eq!(cluster.finish(&deployment, |_| {}), Outcome::Succeeded);
+    assert_eq!(reached(&cluster, "a1", "db"), ["new"]);
+}
+
+#[test]
 fn a_blocked_tunnel_shows_in_all_members_with_its_port() {
     let mut cluster = shop();
     router(&mut cluster, "a1")

@@ -46,6 +46,7 @@ impl Router {
             list: update.wants_lists.then(|| list.clone()),
             failure: None,
             silent: self.blocked.clone(),
+            unanswered: self.blocked.clone(),
         };
         let key = format!("{}=", "A".repeat(43)).parse().unwrap();
         let report = Report {

@@ -162,7 +162,7 @@ pub(super) fn obstacle_summary(obstacle: &Obstacle) -> String {
         Obstacle::VolumeMissing(host) => format!("its volume on {host} is missing"),
         Obstacle::VolumesMoving(host) => format!("its volumes are moving to {host}"),
         Obstacle::Ending(host) => format!("waiting for its task on {host} to end"),
-        Obstacle::NetworkBehind(host) => format!("waiting for {host} to learn its addresses"),
+        Obstacle::NetworkBehind(host) => format!("waiting until {host} reaches it in the network"),
         Obstacle::MostFailing => "most instances fail, so one is replaced at a time".to_owned(),
         Obstacle::UnknownTask(_) => "has tasks that the restored state doesn't know".to_owned(),
         Obstacle::UnknownVolume(_) => {

@@ -84,13 +84,15 @@ fn each_team_reaches_only_its_own_services() {
     let (server, agent, stranger) = (&machines[SERVER], &machines[AGENT], &machines[STRANGER]);
     let [shop, blog] = TEAMS;
     server.run(&deploy(blog, SERVER, "--no-wait"));
-    server.run(&deploy(shop, SERVER, ""));
+    // A group on one machine needs no tunnel.
+    server.run(&deploy(shop, AGENT, ""));
     server.wait_until(&as_member(
-        "shop",
-        "mesos status shop/app | grep 'Open UDP port 61'",
+        "blog",
+        "mesos status blog/app | grep 'Open UDP port 61'",
     ));
     assert_refused(server, "mesos doctor", "doesn't pass UDP port 61");
     server.run("nft delete table inet test");
+    server.run(&deploy(shop, SERVER, ""));
     await_both(stranger);
     server.wait_until("[ $(mesos status | grep -c tunnel) = 0 ]");
 

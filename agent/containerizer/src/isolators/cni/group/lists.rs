@@ -210,6 +210,7 @@ impl Lists {
             list: wants_lists.then(|| List::clone(&known.list)),
             failure: known.failure.clone(),
             silent: known.silent(now).collect(),
+            unanswered: known.unanswered.keys().copied().collect(),
         };
         let groups = self
             .frameworks

@@ -247,6 +247,7 @@ impl Routers {
             is_read: link.held().is_some(),
             list: link.held().and_then(|it| it.get(&name)).map(Arc::as_ref),
             is_silent: link.is_silent(),
+            unanswered: (link.facts().and_then(|it| it.groups.get(&name))).map(|it| &it.unanswered),
         });
         Some(NetworkFacts {
             network,
