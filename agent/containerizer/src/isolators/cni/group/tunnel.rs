@@ -47,9 +47,7 @@ pub(super) async fn apply(router: &Router<'_>, list: &List) -> Result<(), Isolat
     }
     let (link, key) = (link(router), text_of(&identity.key_file));
     let input = format!("[Interface]\nPrivateKey = {}\n{settings}", key.trim());
-    router
-        .run(&["wg", "syncconf", &link, "/dev/stdin"], &input)
-        .await?;
+    control(router, &["wg", "syncconf", &link, "/dev/stdin"], &input).await?;
     if is_new {
         let subnet = list.subnet;
         let commands =
@@ -68,15 +66,31 @@ pub(super) async fn unanswered(
     if peers.is_empty() {
         return Ok(BTreeSet::new());
     }
-    let handshakes = router
-        .run(&["wg", "show", &link(router), "latest-handshakes"], "")
-        .await?;
+    let handshakes = control(
+        router,
+        &["wg", "show", &link(router), "latest-handshakes"],
+        "",
+    )
+    .await?;
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
     Ok(peers::unanswered(
         &peers,
         &handshakes,
         now.unwrap_or_default(),
     ))
+}
+
+/// Runs `wg`. Ends a `wireguard-go` that fails it or hangs, so that the next repair starts another.
+async fn control(
+    router: &Router<'_>,
+    words: &[&str],
+    input: &str,
+) -> Result<String, IsolatorError> {
+    let output = router.run(words, input).await;
+    if output.is_err() {
+        program(router).stop().await;
+    }
+    output
 }
 
 /// Removes the link, if there is one. Its port is free afterwards.
