@@ -72,7 +72,11 @@ impl Spec {
             return Vec::new();
         };
         let aliases = network.aliases.iter().cloned();
-        own.host_name().into_iter().chain(aliases).collect()
+        // As in Docker, the neighbours know the name that the image announces.
+        let hostname = self.task.image_settings.hostname.iter();
+        let hostname = hostname.filter_map(|it| it.to_ascii_lowercase().parse().ok());
+        let names = own.host_name().into_iter().chain(aliases);
+        names.chain(hostname).collect()
     }
 
     /// Returns whether the workload `own` reaches a service by its host name, and needs no proxy for it.

@@ -217,6 +217,15 @@ fn an_instance_stays_while_the_tunnel_to_its_successor_is_blocked() {
 }
 
 #[test]
+fn a_host_name_is_a_further_name() {
+    let (mut cluster, mut queue) = (shop(), member("queue", "a0"));
+    queue.task.image_settings.hostname = Some("Rabbit".to_owned());
+    queue.task.container.as_mut().unwrap().image = Some("rabbitmq".to_owned());
+    cluster.deploy(put("shop/queue", queue));
+    assert_eq!(reached(&cluster, "a1", "rabbit"), ["queue"]);
+}
+
+#[test]
 fn a_blocked_tunnel_shows_in_all_members_with_its_port() {
     let mut cluster = shop();
     router(&mut cluster, "a1")
