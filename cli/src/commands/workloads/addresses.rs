@@ -52,7 +52,8 @@ impl Addresses {
         });
         match String::from_iter(lines) {
             none if none.is_empty() && !instances.is_empty() => Err(format!(
-                "'{name}' has no such port. `mesos show {name}` lists its ports."
+                "'{name}' has no such port. `mesos show {name}` lists its ports. In a private network, only \
+                 published ports have an address outside."
             )
             .into()),
             lines => print_text(&lines),

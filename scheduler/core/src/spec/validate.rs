@@ -417,11 +417,12 @@ impl Problems {
             }
             PortRef::Number(number) => number > 0,
         };
-        self.require(
-            exists,
-            &format!("{path}/port"),
-            "must be one of the task's ports",
-        );
+        let message = if task.ports.is_empty() && task.private_network.is_some() {
+            "is missing: add `ports: [{container: 8080}]`, with the number on which the program listens"
+        } else {
+            "must be one of the task's ports"
+        };
+        self.require(exists, &format!("{path}/port"), message);
     }
 
     fn check_target(&mut self, path: &str, target: &str) {

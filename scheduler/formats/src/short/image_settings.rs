@@ -45,12 +45,16 @@ pub(super) fn read(field: &Field<'_>) -> ImageSettings {
 }
 
 fn size(field: &Field<'_>) -> Option<u32> {
-    field.parse("megabytes, or a size such as 2GB", |text| {
+    let size = field.parse("megabytes, or a size such as 2GB", |text| {
         let size = megabytes(text)?.ceil();
         (0.0..=f64::from(u32::MAX))
             .contains(&size)
             .then_some(size as u32)
-    })
+    });
+    if size > Some(1 << 20) {
+        field.warn("is more than a terabyte: a number means megabytes, not bytes");
+    }
+    size
 }
 
 fn all_tmpfs(list: &Field<'_>) -> BTreeMap<String, Tmpfs> {

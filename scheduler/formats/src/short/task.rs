@@ -229,7 +229,12 @@ fn network(field: &Field<'_>, ports: &[Port]) -> Network {
         }
         None | Some("host") => Network::Host,
         Some("bridge") => Network::Bridge,
-        Some(name) => Network::Named(name.to_owned()),
+        Some(name) => {
+            if name == "private" {
+                network.warn("names a network of Docker or CNI: for the group's own, write `private_network: true`");
+            }
+            Network::Named(name.to_owned())
+        }
     }
 }
 

@@ -62,9 +62,15 @@ impl Admission<'_> {
             if let Some(used) =
                 by_name.find(|it| !is_service(it) && (is_edited(name) || is_edited(it)))
             {
+                let problem = if edits.spec(self.store, used).is_some() {
+                    format!(
+                        "must be a service with `{KEY}: true`, too: change both in one deployment"
+                    )
+                } else {
+                    format!("would not exist: keep it as long as '{name}'")
+                };
                 return Err(Refusal::Conflict(format!(
-                    "'{name}' uses '{used}', which must be a service with `{KEY}: true`, too: change both in one \
-                     deployment, or remove it from those 'uses'"
+                    "'{name}' uses '{used}', which {problem}, or remove it from those 'uses'"
                 )));
             }
         }
