@@ -138,10 +138,14 @@ impl Primes {
         // The end of a task can be reported more than once.
         if let Some(number) = self.state.job_of(task) {
             self.checked.remove(&number);
-            self.save(|state| {
-                state.jobs[number].task = None;
-                state.jobs[number].primes = primes;
-            });
+            self.save(|state| state.jobs[number].task = None);
+        }
+        // After a restart, the master may report the end first. Only the agent's later update has the result.
+        let number = task.split('-').nth(1).and_then(|it| it.parse().ok());
+        if let Some(number) = number.filter(|it: &usize| *it < self.state.jobs.len())
+            && primes.is_some()
+        {
+            self.save(|state| state.jobs[number].primes = primes);
         }
     }
 
