@@ -10,6 +10,7 @@ use runtime_core::{ActorId, Message, Pid};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::actor::{Actor, Declaration};
@@ -116,7 +117,8 @@ impl<A: Actor> Context<'_, A> {
 }
 
 impl Node {
-    /// Sends a request at most once, and waits for its response. The [crate's example](crate) uses it.
+    /// Sends a request at most once, and waits for its response. It first waits for [room](Self::room) in the queue
+    /// for another node. The [crate's example](crate) uses it.
     ///
     /// # Errors
     ///
@@ -127,7 +129,16 @@ impl Node {
         request: R,
         timeout: Duration,
     ) -> Result<R::Response, AskError> {
-        ask(self, self.uuid(), to, request, timeout).await
+        let (began, timed_out) = (Instant::now(), AskError::TimedOut(timeout));
+        let needs_room = to.address != self.address() && !self.has_room(to);
+        if needs_room && tokio::time::timeout(timeout, self.room(to)).await.is_err() {
+            return Err(timed_out);
+        }
+        let left = timeout.saturating_sub(began.elapsed());
+        match ask(self, self.uuid(), to, request, left).await {
+            Err(AskError::TimedOut(_)) => Err(timed_out),
+            outcome => outcome,
+        }
     }
 }
 
