@@ -7,6 +7,7 @@ use runtime_core::http::Limits;
 use runtime_core::libprocess::{Incoming, MessageReader, Received};
 
 use crate::limits::FAIR_SHARE;
+use crate::server::connection::READ_BYTES;
 
 /// Encoded messages, one behind the other, so that a burst becomes one write.
 #[derive(Debug, Default)]
@@ -169,16 +170,20 @@ impl Queue {
 }
 
 /// Reads encoded messages that are lost. Keeping their names as they are added would slow each down.
-pub(super) fn decode(encoded: &[u8]) -> impl Iterator<Item = Incoming> + use<> {
-    let mut buffer = BytesMut::from(encoded);
+pub(super) fn decode(encoded: &[u8]) -> impl Iterator<Item = Incoming> + use<'_> {
+    // In pieces, since a copy would double the memory of a full queue.
+    let (mut buffer, mut pieces) = (BytesMut::new(), encoded.chunks(READ_BYTES));
     let mut reader = MessageReader::new(Limits {
         head_bytes: usize::MAX,
         body_bytes: u64::MAX,
         ..Limits::default()
     });
-    let next = move || match reader.read(&mut buffer) {
-        Ok(Received::Message { message, .. }) => Some(message),
-        _ => None,
+    let next = move || loop {
+        match reader.read(&mut buffer) {
+            Ok(Received::Message { message, .. }) => return Some(message),
+            Ok(Received::Incomplete) => buffer.extend_from_slice(pieces.next()?),
+            _ => return None,
+        }
     };
     std::iter::from_fn(next).flatten()
 }
