@@ -11,7 +11,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         return Err("usage: customer bank@HOST:PORT AMOUNT".into());
     };
     let node = Node::offline(World::Real);
-    let bank = Address::<Bank>::new(node.resolve(bank).await?);
+    let pid = node.resolve(bank).await;
+    let bank = Address::<Bank>::new(pid.map_err(|error| error.to_string())?);
     let (deposit, timeout) = (Deposit(amount.parse()?), Duration::from_secs(60));
     match bank.ask_from(&node, deposit, timeout).await {
         Ok(Balance(balance)) => println!("the balance is {balance}"),
