@@ -282,6 +282,21 @@ async fn large_responses_wait_for_room() {
 }
 
 #[tokio::test]
+async fn large_requests_wait_for_room() {
+    let there = Office::start(|_| ()).await;
+    let (node, mut asks) = (Node::offline(World::Real), tokio::task::JoinSet::new());
+    for _ in 0..100 {
+        let (node, to) = (node.clone(), there.pid.clone());
+        let request = FetchByName("x".repeat(MEGABYTE));
+        asks.spawn(async move { node.ask(&to, request, TIMEOUT).await });
+    }
+    // A refusal shows that the request has arrived.
+    for outcome in asks.join_all().await {
+        assert!(matches!(outcome, Err(AskError::Refused(..))), "{outcome:?}");
+    }
+}
+
+#[tokio::test]
 async fn an_asker_that_never_reads_costs_bounded_memory() {
     let limits = Limits {
         peer: 2 * MEGABYTE,
