@@ -4,7 +4,7 @@ use std::ffi::{OsStr, OsString};
 use std::iter;
 use std::ops::{Deref, DerefMut};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use rustix::process::Signal;
 
@@ -94,9 +94,11 @@ impl Drop for Agent {
                 .command_on_host()
                 .args(["--recover=cleanup", "--master=127.0.0.1:5050"])
                 .arg(format!("--work_dir={}", self.work_dir.display()))
-                .stderr(Stdio::null())
-                .status();
-            assert!(cleanup.unwrap().success() || std::thread::panicking());
+                .output()
+                .unwrap();
+            let log = String::from_utf8_lossy(&cleanup.stderr);
+            let has_worked = cleanup.status.success() || std::thread::panicking();
+            assert!(has_worked, "{}: {log}", cleanup.status);
         }
     }
 }
