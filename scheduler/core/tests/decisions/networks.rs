@@ -220,7 +220,9 @@ fn an_instance_stays_while_the_tunnel_to_its_successor_is_blocked() {
 fn a_host_name_is_a_further_name() {
     let (mut cluster, mut queue) = (shop(), member("queue", "a0"));
     queue.task.image_settings.hostname = Some("Rabbit".to_owned());
-    queue.task.container.as_mut().unwrap().image = Some("rabbitmq".to_owned());
+    let container = queue.task.container.as_mut().unwrap();
+    container.image = Some("rabbitmq".to_owned());
+    container.rules = model::image_rules::ImageRules::Docker;
     cluster.deploy(put("shop/queue", queue));
     assert_eq!(reached(&cluster, "a1", "rabbit"), ["queue"]);
 }
