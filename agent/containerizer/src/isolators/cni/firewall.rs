@@ -116,25 +116,30 @@ fn is_below(some: Mentions, others: Mentions) -> bool {
 /// Starts the checks. They end with the isolator.
 pub(super) fn watch(shared: &Arc<Shared>) {
     let shared = Arc::downgrade(shared);
-    drop(blocking::spawn(async move {
+    // Not on the threads for blocking work: a timer that they poll panics while the runtime shuts down.
+    tokio::spawn(async move {
         let (mut watched, mut delay) = (BTreeMap::new(), CHECK_INTERVAL);
         loop {
             sleep(delay).await;
             let Some(shared) = shared.upgrade() else {
                 return;
             };
-            delay = match check(&shared, &mut watched).await {
-                Ok(()) => CHECK_INTERVAL,
-                Err(error) => {
-                    shared.restorations.failed.fetch_add(1, Ordering::Relaxed);
-                    tracing::warn!(
-                        "containers may lack their rules of iptables, trying again later: {error}"
-                    );
-                    MAX_CHECK_INTERVAL.min(delay * 2)
-                }
+            let checking = blocking::spawn(async move {
+                let Err(error) = check(&shared, &mut watched).await else {
+                    return (watched, CHECK_INTERVAL);
+                };
+                shared.restorations.failed.fetch_add(1, Ordering::Relaxed);
+                tracing::warn!(
+                    "containers may lack their rules of iptables, trying again later: {error}"
+                );
+                (watched, MAX_CHECK_INTERVAL.min(delay * 2))
+            });
+            let Some(next) = checking.await else {
+                return;
             };
+            (watched, delay) = next;
         }
-    }));
+    });
 }
 
 /// Restores the rules that are missing, for one container after another. Returns the last error.
