@@ -18,7 +18,7 @@ pub struct NodeLabel {
     pub address: SocketAddr,
     /// The node's certificate, in PEM format.
     pub certificate: String,
-    /// The bearer token that opens [`Self::PATH`], and nothing else.
+    /// The bearer token that opens the data of the page of actors, and nothing else.
     pub token: String,
 }
 
