@@ -36,5 +36,7 @@ pub mod uuid;
 pub mod validation;
 
 pub use ids::{AgentId, ContainerId, ExecutorId, FrameworkId, OfferId, OperationId, TaskId};
-pub use resources::{Quantities, Ranges, Resource, ResourceError, Resources, Scalar, Set};
+pub use resources::{
+    Quantities, Ranges, Resource, ResourceError, Resources, Scalar, Set, UNSIZED_VOLUME_LABEL,
+};
 pub use role::Role;

@@ -18,6 +18,7 @@ mod scalar;
 mod serde;
 mod set;
 mod sharing;
+mod unsized_volume;
 mod v0;
 mod volume_path;
 
@@ -31,6 +32,7 @@ pub use ranges::Ranges;
 pub use resource::Resource;
 pub use scalar::Scalar;
 pub use set::Set;
+pub use unsized_volume::UNSIZED_VOLUME_LABEL;
 pub use v0::V0Value;
 
 #[cfg(test)]
