@@ -168,6 +168,13 @@ impl<M: Machine> TaskExecutor<M> {
             Ok(Running { started, exit }) => {
                 let id = id.clone();
                 context.run(exit, |executor: &mut Self, exit, context| {
+                    if executor
+                        .machines
+                        .get(&id.value)
+                        .is_some_and(M::is_undisturbed)
+                    {
+                        executor.handle(GroupInput::Task(id.clone(), Input::Undisturbed), context);
+                    }
                     executor.handle(GroupInput::Task(id, Input::Exited(exit)), context);
                 });
                 Input::Started(Box::new(started))

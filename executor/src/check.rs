@@ -18,6 +18,11 @@ const ROOT: &str = "/";
 const NO_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 /// Longest time of a check. Larger numbers mean the same, and can't be added to a time.
 const MAX_SECONDS: f64 = 1e9;
+/// Number of consecutive failures that are all reported of a health check that never kills. Later ones are reported
+/// only when their number has doubled, so that the agent's queue for the task keeps room for its recovery.
+const MAX_REPORTED_FAILURES: u32 = 800;
+/// Longest interval of a health check that never kills, during its grace period. Docker has the same.
+const STARTUP_INTERVAL: Duration = Duration::from_secs(5);
 /// Status codes that mean success.
 const GOOD_STATUSES: std::ops::RangeInclusive<u16> = 200..=399;
 
@@ -272,6 +277,24 @@ impl Health {
         })
     }
 
+    /// Returns the time until the next probe, after the latest was judged.
+    pub(crate) fn interval(&self, now: Duration) -> Duration {
+        if self.never_kills() && self.is_in_grace(now) {
+            self.schedule.interval.min(STARTUP_INTERVAL)
+        } else {
+            self.schedule.interval
+        }
+    }
+
+    /// Returns whether the check has the highest limit, which is the protocol's only way to say so.
+    const fn never_kills(&self) -> bool {
+        self.max_failures == u32::MAX
+    }
+
+    fn is_in_grace(&self, now: Duration) -> bool {
+        !self.has_been_healthy && now <= self.grace_end
+    }
+
     /// Judges the result of a probe.
     pub(crate) fn judge(&mut self, result: ProbeResult, now: Duration) -> Option<HealthChange> {
         let failure = match result {
@@ -286,10 +309,15 @@ impl Health {
             (self.has_been_healthy, self.failures) = (true, 0);
             return is_news.then_some(HealthChange::Healthy);
         };
-        if !self.has_been_healthy && now <= self.grace_end {
+        if self.is_in_grace(now) {
             return None;
         }
         self.failures += 1;
+        let is_repetition =
+            self.failures > MAX_REPORTED_FAILURES && !self.failures.is_power_of_two();
+        if self.never_kills() && is_repetition {
+            return None;
+        }
         let is_final = self.failures >= self.max_failures;
         Some(HealthChange::Unhealthy { reason, is_final })
     }
@@ -344,6 +372,25 @@ mod tests {
         let mut quick = health(10.0);
         quick.judge(Ok(Finding::Connected), soon);
         assert_eq!(quick.judge(refused(), soon), unhealthy(false));
+    }
+
+    #[test]
+    fn a_check_that_never_kills_starts_quickly_and_reports_few_repetitions() {
+        let mut health = health(60.0);
+        (health.max_failures, health.schedule.interval) = (u32::MAX, Duration::from_secs(300));
+        assert_eq!(health.interval(NOW), STARTUP_INTERVAL);
+        let late = NOW + Duration::from_secs(61);
+        assert_eq!(health.interval(late), Duration::from_secs(300));
+        let results = (0..1_000_000).filter_map(|_| health.judge(Err("refused".to_owned()), late));
+        assert_eq!(results.count(), 810);
+        assert_eq!(
+            health.judge(Ok(Finding::Connected), late),
+            Some(HealthChange::Healthy)
+        );
+        assert_eq!(
+            health.judge(Err("refused".to_owned()), late),
+            unhealthy(false)
+        );
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::process::Command;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -29,6 +30,7 @@ pub(crate) struct Children {
     waiting: Arc<Mutex<BTreeMap<u32, oneshot::Sender<Exit>>>>,
     /// Signals that children have ended.
     reaped: watch::Sender<()>,
+    is_terminating: Arc<AtomicBool>,
 }
 
 impl Children {
@@ -59,6 +61,7 @@ impl Children {
     /// SIGTERM for it, and kill the children if it ended before them.
     async fn exit_after(self, mut request: unix::Signal) {
         request.recv().await;
+        self.is_terminating.store(true, Ordering::Relaxed);
         loop {
             self.wait_until(|| !Self::exist()).await;
             let reaped = self.reaped.subscribe();
@@ -68,6 +71,11 @@ impl Children {
                 std::process::exit(1);
             }
         }
+    }
+
+    /// Returns whether this process has got SIGTERM. Only process 1 survives that.
+    pub(crate) fn is_terminating(&self) -> bool {
+        self.is_terminating.load(Ordering::Relaxed)
     }
 
     fn waiting(&self) -> MutexGuard<'_, BTreeMap<u32, oneshot::Sender<Exit>>> {

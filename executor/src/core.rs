@@ -6,6 +6,7 @@ use messages::v1::{
     ContainerId, ContainerStatus, DurationInfo, KillPolicy, TaskInfo, TaskState, TaskStatus,
     task_status::Reason,
 };
+use model::own_exit;
 use model::task_state::TaskStateExt;
 use runtime::Env;
 use tracing::{error, info};
@@ -58,6 +59,8 @@ pub enum Input {
     NotPrepared(String),
     /// The task could not be started.
     NotStarted(String),
+    /// No signal from outside has asked the task to end. It comes right before [`Input::Exited`], if that is known.
+    Undisturbed,
     /// The task has ended. Contains an error if its exit status is unknown.
     Exited(Result<Exit, String>),
     /// A probe has ended.
@@ -181,6 +184,8 @@ pub struct Core {
     check_result: Option<ProbeResult>,
     health: Option<Health>,
     is_healthy: Option<bool>,
+    /// Whether the machine vouches that no signal from outside has ended the task.
+    is_undisturbed: bool,
     /// The reason for which the executor itself has killed the task.
     kill_reason: Option<String>,
 }
@@ -202,6 +207,7 @@ impl Core {
             check_result: None,
             health: None,
             is_healthy: None,
+            is_undisturbed: false,
             kill_reason: None,
         }
     }
@@ -236,6 +242,7 @@ impl Core {
                 self.end(turn, TaskState::TaskFailed, reason, message);
             }
             Input::NotStarted(reason) => self.not_started(turn, reason),
+            Input::Undisturbed => self.is_undisturbed = true,
             Input::Exited(exit) => self.exited(turn, exit),
             Input::Probed(kind, result) => self.probed(turn, kind, result),
             Input::Timer(timer) => self.timer(turn, timer),
@@ -313,8 +320,8 @@ impl Core {
         if self.stage != Stage::Running {
             return;
         }
-        if let Some(schedule) = self.schedule(kind) {
-            turn.set_timer(Timer::Probe(kind), schedule.interval);
+        if let Some(check) = self.check.as_ref().filter(|_| kind == CheckKind::Check) {
+            turn.set_timer(Timer::Probe(kind), check.interval);
         }
         match kind {
             CheckKind::Check if self.check_result.as_ref() != Some(&result) => {
@@ -325,9 +332,13 @@ impl Core {
             }
             CheckKind::Check => {}
             CheckKind::Health => {
-                let now = turn.env.now;
-                let health = self.health.as_mut();
-                if let Some(change) = health.and_then(|health| health.judge(result, now)) {
+                let Some(health) = &mut self.health else {
+                    return;
+                };
+                let change = health.judge(result, turn.env.now);
+                let interval = health.interval(turn.env.now);
+                turn.set_timer(Timer::Probe(kind), interval);
+                if let Some(change) = change {
                     self.health_changed(turn, change);
                 }
             }
@@ -510,6 +521,13 @@ impl Core {
         let Some(task) = &self.task else { return };
         let check = task.check.as_ref();
         let network = self.started.network.as_ref();
+        let mut labels = self.started.labels.take();
+        if state == TaskState::TaskFinished
+            && self.is_undisturbed
+            && own_exit::is_marked(task.labels.as_ref())
+        {
+            own_exit::mark(&mut labels);
+        }
         turn.push(Effect::Update(Box::new(TaskStatus {
             task_id: task.task_id.clone(),
             state: state.into(),
@@ -518,7 +536,7 @@ impl Core {
             healthy: self.is_healthy,
             check_status: check.map(|check| check_status(check, self.check_result.as_ref())),
             data: self.started.data.take(),
-            labels: self.started.labels.take(),
+            labels,
             container_status: (network.is_some() || self.container.is_some()).then(|| {
                 ContainerStatus {
                     container_id: self.container.clone(),

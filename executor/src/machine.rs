@@ -60,6 +60,11 @@ pub trait Machine: Send + 'static {
     /// Signals all processes of the task.
     fn signal(&mut self, signal: KillSignal);
 
+    /// Returns whether it is certain that no signal from outside, as at a shutdown, has asked the task to end.
+    fn is_undisturbed(&self) -> bool {
+        false
+    }
+
     /// Looks at the running task.
     fn probe(&mut self, probe: &Probe) -> Pending<ProbeResult>;
 

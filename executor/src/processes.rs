@@ -301,6 +301,10 @@ fn task_processes(all: &[Process]) -> Vec<Process> {
 impl Machine for Processes {
     const NOUN: &'static str = "Command";
 
+    fn is_undisturbed(&self) -> bool {
+        !self.children.is_terminating()
+    }
+
     fn prepare(&mut self, task: &TaskInfo) -> Result<(), String> {
         if let Some(shared) = &self.shared {
             let output = shared.enter_folder(&task.task_id)?;

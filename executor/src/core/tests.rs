@@ -472,3 +472,27 @@ fn a_check_reports_changes() {
     assert_eq!((state, reason), expected);
     assert_eq!(states(&handle(&mut core, connected(), NOW)), []);
 }
+
+#[test]
+fn only_an_undisturbed_exit_repeats_the_label_of_an_own_exit() {
+    let is_marked = |asks: bool, before: Vec<Input>| {
+        let mut task = task();
+        if asks {
+            own_exit::mark(&mut task.labels);
+        }
+        let mut core = running(task, false);
+        for input in before {
+            handle(&mut core, input, NOW);
+        }
+        let mut effects = exited(&mut core, Exit::Status(0)).into_iter();
+        effects
+            .any(|it| matches!(it, Effect::Update(it) if own_exit::is_marked(it.labels.as_ref())))
+    };
+    assert!(is_marked(true, vec![Input::Undisturbed]));
+    assert!(!is_marked(false, vec![Input::Undisturbed]));
+    assert!(!is_marked(true, vec![]));
+    assert!(!is_marked(
+        true,
+        vec![Input::Kill(None), Input::Undisturbed]
+    ));
+}

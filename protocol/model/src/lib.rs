@@ -21,6 +21,7 @@ pub mod image_container;
 pub mod image_rules;
 pub mod offer_constraints;
 pub mod operation;
+pub mod own_exit;
 pub mod release;
 pub mod resources;
 pub mod role;

@@ -243,6 +243,7 @@ pub(crate) fn spec(config: &ProxyConfig, user: Option<&str>, state: &State) -> S
         timeout: Duration::from_secs(3),
         delay: Duration::ZERO,
         max_failures: MAX_FAILURES,
+        unhealthy_after: None,
     };
     let service = Service {
         count: Count::PerAgent,

@@ -7,6 +7,7 @@
 //! | `workload/NAME@version/VERSION` | a definition |
 //! | `workload/NAME@outcome/VERSION` | the end of that version's rollout |
 //! | `workload/NAME@instance/ID` | an instance |
+//! | `workload/NAME@finished/ID` | an instance that has finished |
 //! | `deployment/ID`, `group/NAME`, `volume/ID` | a deployment, a group, a discarded volume |
 //! | `network/GROUP` | the list of a private network |
 //! | `restored` | the tasks and volumes that a restored state doesn't know |
@@ -40,6 +41,7 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// of the latest launch, and the absent agents of a restore. Format 6 has added references to addresses, and the authors of deployments.
 /// Format 7 has added uploaded files, jobs that resume or have volumes, moves of volumes, the uptime, the agents of finished runs,
 /// private networks, the settings, defaults and declarations of images, files at absolute paths, and checks without a shell.
+/// It also has jobs that run on deployment, finished instances, waits for a start, and checks that only gate.
 const FORMAT: u32 = 7;
 
 /// Earlier formats had another layout in ZooKeeper, which a scheduler replaces before it can read their records.
@@ -101,6 +103,8 @@ struct WorkloadRecord {
     /// `None` before format 3.
     #[serde(default)]
     stage: Option<Stage>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_started: bool,
     #[serde(default, skip_serializing_if = "Gates::is_empty")]
     gates: Gates,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -169,6 +173,7 @@ impl WorkloadRecord {
             is_removed: workload.is_removed,
             deployment: workload.deployment.clone(),
             stage: Some(workload.stage),
+            has_started: workload.has_started,
             gates: workload.gates.clone(),
             spares: workload.spares.clone(),
             used_ports: workload.used_ports.clone(),
@@ -279,6 +284,13 @@ fn workload_changes(
         writes.push(Write::json(
             format!("workload/{name}@outcome/{}", version.0),
             outcome,
+        ));
+    }
+    let [before, after] = [old, new].map(|it| it.map(|it| it.finished.clone()).unwrap_or_default());
+    for (id, _, finished) in differences(&before, &after) {
+        writes.push(Write::json(
+            format!("workload/{name}@finished/{id}"),
+            finished,
         ));
     }
     let [before, after] =
@@ -430,6 +442,11 @@ fn load_workload(
         let instance: Arc<Instance> = parse(key, value)?;
         instances.insert(instance.id.clone(), instance);
     }
+    let mut finished = OrdMap::new();
+    for (key, value) in below("finished") {
+        let id = key.split_once("@finished/").unwrap_or_default().1;
+        finished.insert(id.into(), parse(key, value)?);
+    }
     let mut outcomes = OrdMap::new();
     for (key, value) in below("outcome") {
         let version = key.rsplit('/').next().unwrap_or_default();
@@ -445,11 +462,13 @@ fn load_workload(
         revisions,
         instances,
         spares: record.spares,
+        finished,
         used_ports: record.used_ports,
         former_ports: record.former_ports,
         is_removed: record.is_removed,
         deployment: record.deployment,
         stage: record.stage.unwrap_or(Stage::Done),
+        has_started: record.has_started,
         gates: record.gates,
         outcomes,
         stable: record.stable,

@@ -15,7 +15,7 @@ use crate::{MoveId, Name, Version, VolumeId};
 /// A request of a user. It takes effect as a whole or not at all.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Request {
-    /// Changes workloads. Changes of services become one deployment; those of jobs apply at once.
+    /// Changes workloads. Changes of services and of jobs that run on deployment become one deployment. Others apply at once.
     Deploy {
         /// The changes, at most one for each workload.
         changes: Vec<Change>,

@@ -240,7 +240,7 @@ pub(crate) fn schedule_of(job: &Job) -> Option<(&str, Option<&str>)> {
             Schedule::Cron(Cron { expression, zone })
             | Schedule::Repeat(Repeat { expression, zone }),
         ) => Some((expression, zone.as_deref())),
-        Trigger::Manual | Trigger::Parents(_) => None,
+        Trigger::Manual | Trigger::Parents(_) | Trigger::Deploy(_) => None,
     }
 }
 

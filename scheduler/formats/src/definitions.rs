@@ -167,36 +167,46 @@ impl Definitions {
 
     /// Returns a warning for each dependency that is neither here nor in `state`.
     pub fn unknown_dependencies(&self, state: &State) -> Vec<Finding> {
-        let services = self.workloads.iter();
-        let services = services.filter_map(|it| Some((it, it.spec.service()?)));
+        let deployed = self.workloads.iter().filter(|it| it.spec.is_deployed());
         let of_groups = self.groups.iter().any(|it| !it.1.is_empty());
-        if !of_groups && services.clone().all(|(_, it)| it.dependencies.is_empty()) {
+        if !of_groups && deployed.clone().all(|it| it.spec.dependencies().is_empty()) {
             return Vec::new();
         }
-        let here = services.clone().map(|(it, _)| &it.name);
+        let here = deployed.clone().map(|it| &it.name);
         let groups = self
             .groups
             .iter()
             .map(|it| &it.0)
             .chain(state.groups.keys());
-        let names = here
-            .chain(groups)
-            .chain(state.services().map(|it| &it.name));
+        let stored = state.services().chain(state.jobs());
+        let stored = stored.filter(|it| it.spec().is_deployed());
+        let names = here.chain(groups).chain(stored.map(|it| &it.name));
+        let jobs = self.workloads.iter().map(|it| &it.name);
+        let jobs: BTreeSet<_> = jobs.chain(state.jobs().map(|it| &it.name)).collect();
         let known = BTreeSet::from_iter(names.flat_map(|it| it.groups().chain([it.clone()])));
         let unknown = |names: &[Name]| {
             let unknown = names.iter().filter(|it| !known.contains(*it));
-            Vec::from_iter(
-                unknown.map(|it| format!("names '{it}', which is not a service, job or group")),
-            )
+            let describe = |it: &Name| {
+                if jobs.contains(it) {
+                    format!("names '{it}', a job without 'on_deploy': it doesn't wait for that")
+                } else {
+                    format!("names '{it}', which is not a service, job or group")
+                }
+            };
+            unknown.map(describe).collect::<Vec<_>>()
         };
         let mut warnings = Vec::new();
-        for (definition, service) in services {
+        for definition in deployed {
             let locate = |message: String| {
                 definition
                     .origins
                     .locate(&problem("dependencies", &message))
             };
-            warnings.extend(unknown(&service.dependencies).into_iter().map(locate));
+            warnings.extend(
+                unknown(definition.spec.dependencies())
+                    .into_iter()
+                    .map(locate),
+            );
         }
         for (name, dependencies) in &self.groups {
             let keys = self.group_keys.get(name.as_str());

@@ -17,8 +17,8 @@ use std::time::Duration;
 use model::{AgentId, FrameworkId, TaskId};
 use scheduler_core::spec::{Command, Count, Job, PodContainer, Task, Trigger};
 use scheduler_core::state::{
-    Availability, ContainerTask, Deployment, FinishedRun, Instance, Obstacle, Outcome, Phase,
-    PortFault, RunResult, Stage, State, Workload,
+    Availability, ContainerTask, Deployment, FinishedInstance, FinishedRun, Instance, Obstacle,
+    Outcome, Phase, PortFault, RunResult, Stage, State, Workload,
 };
 use scheduler_core::{DeploymentId, Timestamp, shell_word};
 use serde::{Deserialize, Serialize};
@@ -182,10 +182,13 @@ pub struct DeploymentStatus {
     pub id: DeploymentId,
     /// Its version, which is the time of its start.
     pub version: String,
-    /// The names of its services.
+    /// The names of its services and jobs.
     pub names: Vec<String>,
     /// The state of those in its current step, and in the later ones.
     pub services: Vec<Status>,
+    /// The service or job whose failure has ended it. Earlier releases don't send it.
+    #[serde(default)]
+    pub failed: Option<String>,
     /// A task of its version that has failed.
     pub failure: Option<FailureStatus>,
     /// The services whose canaries are available, once nothing else is left to do without a user.
@@ -324,12 +327,15 @@ impl Status {
             .copied()
             .chain(reasons::failed_jobs(workload, state));
         brief.waits_for.extend(causes.map(ToString::to_string));
+        let finished: BTreeMap<_, _> = workload.finished_with(workload.serving().config).collect();
         Self {
             instances: workload
                 .instances
                 .values()
                 .filter(|it| !it.is_old_copy && (!brief.is_job || it.phase != Phase::Idle))
+                .filter(|it| it.phase != Phase::Idle || !finished.contains_key(&it.id))
                 .flat_map(|it| tasks(workload, it, now))
+                .chain(finished.values().map(|it| finished_instance(it, now)))
                 .collect(),
             reasons: reasons::all(workload, &later, now),
             volumes: VolumeStatus::of(workload).collect(),
@@ -397,6 +403,7 @@ fn trigger(job: &Job) -> String {
             let names: Vec<_> = parents.iter().map(|it| it.as_str()).collect();
             format!("after {}", names.join(", "))
         }
+        (Trigger::Deploy(_), _) => "on deployment".to_owned(),
         _ => "on request".to_owned(),
     }
 }
@@ -466,6 +473,17 @@ fn instance(instance: &Instance, answers: bool, now: Timestamp) -> InstanceStatu
     }
 }
 
+fn finished_instance(instance: &FinishedInstance, now: Timestamp) -> InstanceStatus {
+    InstanceStatus {
+        task_id: instance.task_id.clone(),
+        addresses: vec![instance.host.clone()],
+        state: "finished".to_owned(),
+        problem: None,
+        version: instance.version.to_string(),
+        age: rough(now.since(instance.staged)),
+    }
+}
+
 fn result_word(result: &RunResult) -> &'static str {
     match result {
         RunResult::Succeeded => "succeeded",
@@ -503,7 +521,7 @@ impl DeploymentStatus {
         let is_at_rest = |it: &Workload| match &it.obstacle {
             Some(Obstacle::Promotion) => !is_scaling_up(it, now),
             Some(Obstacle::Dependency(other)) => {
-                (state.workload(other)).is_some_and(|it| it.spec().service().is_some())
+                (state.workload(other)).is_some_and(|it| it.spec().is_deployed())
             }
             _ => it.stage == Stage::Done,
         };
@@ -514,10 +532,19 @@ impl DeploymentStatus {
         let all = deployment
             .actions()
             .filter_map(|it| state.workloads.get(&it.name));
-        let mut failed =
-            all.filter(|it| (it.last_failure.iter()).any(|it| it.version == deployment.version));
+        // Those that have waited for the cause are in later steps.
+        let cause = all.clone().find(|it| {
+            matches!(
+                it.outcomes.get(&deployment.version),
+                Some(Outcome::Failed { .. })
+            )
+        });
+        let candidates = all.filter(|it| cause.is_none_or(|cause| cause.name == it.name));
+        let mut failed = candidates
+            .filter(|it| (it.last_failure.iter()).any(|it| it.version == deployment.version));
         Self {
             failure: failed.find_map(|it| failure(it)),
+            failed: cause.map(|it| it.name.to_string()),
             id: deployment.id.clone(),
             version: deployment.version.to_string(),
             names: deployment.actions().map(|it| it.name.to_string()).collect(),

@@ -9,7 +9,7 @@ use clap::Args;
 use scheduler_core::DeploymentId;
 use scheduler_core::spec::units::parse_duration;
 use scheduler_core::state::Outcome;
-use scheduler_formats::status::{DeploymentStatus, Status, VersionStatus};
+use scheduler_formats::status::{DeploymentStatus, FailureStatus, Status, VersionStatus};
 use tokio::time::{sleep, timeout};
 
 use crate::commands::operator::POLL_INTERVAL;
@@ -84,12 +84,16 @@ async fn unfinished_service(scheduler: &Scheduler<'_>, id: &DeploymentId) -> Str
     else {
         return "NAME".to_owned();
     };
-    let failed = deployment
-        .failure
-        .and_then(|it| Some(it.name?.split('@').next()?.to_owned()));
+    let failed = deployment.failure.as_ref().and_then(owner_of);
     let open = deployment.services.into_iter().map(|it| it.name);
+    let failed = deployment.failed.or(failed);
     let mut names = failed.into_iter().chain(open).chain(deployment.names);
     names.next().unwrap_or_else(|| "NAME".to_owned())
+}
+
+/// Returns the service or job of a failed task.
+fn owner_of(failure: &FailureStatus) -> Option<String> {
+    Some(failure.name.as_ref()?.split('@').next()?.to_owned())
 }
 
 /// Returns a further sentence if an earlier version of a service has worked.
@@ -160,19 +164,24 @@ async fn conclude(
     }
 }
 
-/// Prints each new state of a deployment's services, and explains the first task that fails.
+/// Prints each new state of a deployment's services, and explains the first task that fails. If
+/// another service or job then fails the deployment, explains its task, too.
 /// Returns `None` once it only waits for a promotion.
 async fn wait(
     scheduler: &Scheduler<'_>,
     id: &DeploymentId,
     warnings: &ImageWarnings,
 ) -> Result<Option<Outcome>, Box<dyn Error>> {
-    let (mut summaries, mut is_explained) = (HashMap::new(), false);
+    let (mut summaries, mut explained) = (HashMap::new(), None);
     loop {
         let deployment: DeploymentStatus = scheduler.get(&format!("deployments/{id}")).await?;
-        if let Some(failure) = deployment.failure.filter(|_| !is_explained) {
-            print_text(&explain_failure(scheduler.cluster, &failure, &[]).await)?;
-            is_explained = true;
+        if let Some(failure) = deployment.failure {
+            let owner = owner_of(&failure);
+            let is_cause = deployment.failed.is_some();
+            if explained.as_ref().is_none_or(|it| is_cause && *it != owner) {
+                print_text(&explain_failure(scheduler.cluster, &failure, &[]).await)?;
+                explained = Some(owner);
+            }
         }
         if deployment.outcome.is_some() || !deployment.canaries.is_empty() {
             return Ok(deployment.outcome);
@@ -184,12 +193,12 @@ async fn wait(
                 let advice = "It waits until that changes, or until you deploy a fix or remove it.";
                 return Err(format!("{name} can't fit: {reason}\n{advice}").into());
             }
-            // The countdown alone is no news.
-            let state = service
-                .summary
-                .split(", next try")
-                .next()
-                .map(str::to_owned);
+            // The countdown alone is no news, and neither is the age of a job's last run.
+            let parts = service.summary.split(", ");
+            let parts = parts.take_while(|it| !it.starts_with("next try"));
+            let state: String = parts
+                .map(|it| if it.ends_with(" ago") { "ended" } else { it })
+                .collect();
             if summaries.insert(name.clone(), state.clone()) != Some(state) {
                 print_hint(&format!("  {name} {}\n", service.summary))?;
             }

@@ -146,7 +146,7 @@ impl Rights {
         let is_kept = |old: &Spec| {
             spec.has_same_instances(old)
                 && used_services(spec) == used_services(old)
-                && spec.service().map(|it| &it.jobs) == old.service().map(|it| &it.jobs)
+                && spec.jobs_before() == old.jobs_before()
                 && spec.job().map(|it| &it.arguments) == old.job().map(|it| &it.arguments)
         };
         if present.is_some_and(is_kept) {
@@ -155,7 +155,7 @@ impl Rights {
         let rights = self.in_team_of(name);
         rights.run(name, spec, facts)?;
         // A rollout runs these jobs.
-        let mut jobs = spec.service().into_iter().flat_map(|it| &it.jobs);
+        let mut jobs = spec.jobs_before().iter();
         jobs.try_for_each(|job| rights.change(job))
     }
 
@@ -280,6 +280,6 @@ impl Rights {
 
 /// Returns the services, groups and jobs that a definition uses or waits for.
 fn used_services(spec: &Spec) -> Vec<&Name> {
-    let awaited = spec.service().map_or(spec.parents(), |it| &it.dependencies);
-    awaited.iter().chain(spec.uses()).collect()
+    let awaited = spec.parents().iter().chain(spec.dependencies());
+    awaited.chain(spec.uses()).collect()
 }

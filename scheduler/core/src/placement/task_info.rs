@@ -16,7 +16,9 @@ use crate::Name;
 use crate::access::Identity;
 use crate::request::UsedPort;
 use crate::spec::references::expand;
-use crate::spec::{Command, EnvValue, Fetch, HealthCheck, Network, Port, PortRef, Probe, Task};
+use crate::spec::{
+    Command, EnvValue, Fetch, HealthCheck, Network, Port, PortRef, Probe, Restart, Task,
+};
 use crate::state::{Instance, Revision, Run, Secret};
 
 /// Maximum length of a value that replaces a reference. `env` could otherwise multiply a long text of its own.
@@ -71,6 +73,9 @@ pub(crate) fn task_info(parts: &TaskParts<'_>, resources: Vec<v1::Resource>) -> 
             key: model::image_rules::USER_LABEL.to_owned(),
             value: Some(user.to_owned()),
         });
+    }
+    if (spec.service()).is_some_and(|it| it.restart == Restart::OnFailure) {
+        model::own_exit::mark(&mut info.labels);
     }
     if let Some(container) = &spec.task.container {
         container.rules.mark(&mut info);

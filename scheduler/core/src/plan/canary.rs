@@ -48,6 +48,7 @@ pub(super) fn plan(
     }
     plan.stop.extend(canaries.stop);
     plan.give_up.extend(canaries.give_up);
+    plan.forget_finished.extend(canaries.forget_finished);
     plan.wake = plan.wake.into_iter().chain(canaries.wake).min();
     plan.timing_since = plan
         .timing_since

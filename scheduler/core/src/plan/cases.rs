@@ -139,6 +139,7 @@ impl Case {
             timeout: seconds(10),
             delay: seconds(0),
             max_failures: 3,
+            unhealthy_after: None,
         });
         service.unreachable = Some(Unreachable {
             replace_after: seconds(60),

@@ -73,6 +73,19 @@ impl<'a> Member<'a> {
         self.standing == Standing::Failing && health.all(|it| it.last_failure < resumed)
     }
 
+    /// Returns the cause if it is unhealthy by a check that only gates.
+    pub(super) fn gating_failure(&self, workload: &Workload) -> Option<String> {
+        let checks = workload.spec_of(self.instance).health_checks();
+        let mut failed = checks.iter().zip(&self.instance.health);
+        let (failures, health) = failed.find_map(|(check, health)| {
+            Some((check.unhealthy_after?, health)).filter(|_| health.alive == Some(false))
+        })?;
+        let cause = health.last_failure_cause.as_ref();
+        let cause = cause.map(|it| format!(": {it}")).unwrap_or_default();
+        (self.instance.phase == Phase::Running)
+            .then(|| format!("a new instance has failed its health check {failures} times{cause}"))
+    }
+
     /// Returns the cause if it has failed a health check as often as that check allows.
     pub(super) fn fatal_failure(&self, workload: &Workload) -> Option<String> {
         let checks = workload.spec_of(self.instance).health_checks();

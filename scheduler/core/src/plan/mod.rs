@@ -105,6 +105,10 @@ pub(crate) struct Plan {
     pub(crate) give_up: Vec<InstanceId>,
     /// The workload's new [`Workload::spares`], if they change.
     pub(crate) spares: Option<Vec<InstanceId>>,
+    /// The finished instances that no longer count, because fewer are wanted or others run in their place.
+    pub(crate) forget_finished: Vec<InstanceId>,
+    /// Whether tasks of its target have begun to run, and no further ones are on their way.
+    pub(crate) has_started: bool,
     /// The addresses behind each of its published ports.
     pub(crate) routes: BTreeMap<u16, Arc<[String]>>,
     /// The tasks that get the new connections to its names, if it is a member of a private network.
@@ -142,7 +146,7 @@ pub(crate) enum Progress {
     /// Instances are missing, outdated, or not available yet.
     #[default]
     Ongoing,
-    /// Exactly the wanted instances run, and all are available.
+    /// Exactly the wanted instances exist, and all are available or have finished. For a job, its run has succeeded.
     Done,
     /// The rollout has failed for this reason.
     Failed(String),
@@ -171,7 +175,7 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
         .or(own.obstacle);
     let (dependency, progress) = match &situation.wait {
         Some(Wait::Failed(reason)) => (None, Progress::Failed(reason.clone())),
-        Some(Wait::For(other)) if workload.spec().service().is_some() => {
+        Some(Wait::For(other)) if matches!(workload.stage, Stage::Waiting { .. }) => {
             (Some(Obstacle::Dependency(other.clone())), own.progress)
         }
         _ if is_unserved => (None, Progress::Ongoing),

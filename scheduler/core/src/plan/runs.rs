@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::{Launch, Plan, Progress, STABLE_UPTIME, Situation, StopReason, Wait};
-use crate::Timestamp;
 use crate::spec::Job;
-use crate::state::{FinishedRun, Goal, Instance, Obstacle, Run, RunResult, Runs, Workload};
+use crate::state::{FinishedRun, Goal, Instance, Obstacle, Run, RunResult, Runs, Stage, Workload};
+use crate::{Timestamp, shell_word};
 
 /// Maximum number of runs of a job that are due or in progress.
 pub const MAX_ACTIVE_RUNS: usize = 100;
@@ -28,12 +28,13 @@ pub(super) fn plan(workload: &Workload, job: &Job, situation: &Situation<'_>) ->
     let mut plan = Plan {
         wanted: u32::try_from(runs.active.len()).unwrap_or(u32::MAX),
         revision: workload.target().cloned(),
-        progress: Progress::Done,
+        progress: progress(workload),
         ..Plan::default()
     };
     let mut attempted = BTreeSet::new();
     for instance in workload.tasks() {
         attempted.extend(instance.run);
+        plan.has_started |= instance.run == workload.gates.run && instance.started.is_some();
         plan.review_attempt(workload, instance, situation);
     }
     let holder = plan.choose_volumes(workload);
@@ -60,6 +61,37 @@ pub(super) fn plan(workload: &Workload, job: &Job, situation: &Situation<'_>) ->
         plan.has_come(next, now);
     }
     plan
+}
+
+/// Returns the progress of a job's version. Only one that runs on deployment has anything to wait for.
+fn progress(job: &Workload) -> Progress {
+    match (job.stage, job.gates.run) {
+        (Stage::Waiting { .. }, _) => Progress::Ongoing,
+        (_, Some(number)) => match progress_of_run(job, number) {
+            Progress::Failed(reason) => Progress::Failed(format!("its run {reason}")),
+            progress => progress,
+        },
+        (_, None) => Progress::Done,
+    }
+}
+
+/// Returns the state of a job's run. The reason of a failure lacks its subject.
+pub(crate) fn progress_of_run(job: &Workload, number: u64) -> Progress {
+    if job.runs.active.iter().any(|run| run.number == number) {
+        return Progress::Ongoing;
+    }
+    let ended = job.runs.history.iter().rfind(|run| run.number == number);
+    match ended.map(|run| &run.result) {
+        Some(RunResult::Succeeded) => Progress::Done,
+        Some(RunResult::Failed(reason)) => {
+            let run = format!("{}@{number}", job.name);
+            let run = shell_word(&run);
+            Progress::Failed(format!(
+                "has failed: {reason}. `mesos logs {run}` shows its output"
+            ))
+        }
+        _ => Progress::Failed("was killed or removed".to_owned()),
+    }
 }
 
 impl Plan {

@@ -9,6 +9,8 @@
 //! | unhealthy | it has reached its check's limit. One at a time if most instances fail |
 //! | outdated | enough others stay available, and its successor can fit |
 //!
+//! An instance that has finished is no member, and one instance less is wanted for it.
+//!
 //! A surplus or outdated member also stays while it is the last one that some proxy or router knows.
 
 use std::cmp::Reverse;
@@ -19,9 +21,9 @@ use std::time::Duration;
 use super::members::{Member, Standing};
 use super::routes::Routes;
 use super::{Launch, Plan, Progress, Situation, StopReason, Successor, stop_order};
-use crate::Timestamp;
-use crate::spec::{Count, Service};
+use crate::spec::{Count, Restart, Service};
 use crate::state::{Goal, Instance, Obstacle, Phase, Revision, Workload};
+use crate::{InstanceId, Timestamp};
 
 /// Time for which the replacement of an unhealthy instance may wait for room before the next
 /// unhealthy one is stopped.
@@ -74,6 +76,7 @@ pub(super) fn plan(
     } else {
         planner.fill_side_by_side()
     };
+    planner.plan.has_started = planner.has_started();
     planner.stop_unhealthy();
     if planner.is_confirmed() {
         planner.stop_outdated(min_available);
@@ -90,6 +93,7 @@ struct Planner<'a, 'r> {
     target: &'a Revision,
     service: &'a Service,
     situation: &'a Situation<'a>,
+    /// The number of instances that should run. It leaves out the finished ones, once those are counted.
     wanted: usize,
     /// Whether no unknown task may have replaced an instance.
     knows_all_tasks: bool,
@@ -125,6 +129,8 @@ impl<'a> Planner<'a, '_> {
                 self.members.push(member);
             }
         }
+        let current = self.members.iter().filter(|it| it.is_current).count();
+        self.count_finished(|_| true, self.wanted.saturating_sub(current));
         let is_rollout = |instance: &Instance| instance.config != self.target.config;
         let (min_available, max_total) =
             if self.service.is_singleton() || self.workload.tasks().any(is_rollout) {
@@ -157,21 +163,53 @@ impl<'a> Planner<'a, '_> {
                 self.retire(instance, StopReason::Surplus);
             }
         }
+        let missing = self.wanted.saturating_sub(placed.len());
+        let idle = placed.iter().filter(|it| it.instance.phase == Phase::Idle);
+        let idle: BTreeSet<_> = idle.map(|it| &it.instance.id).collect();
+        let finished = self.count_finished(|id| idle.contains(id), self.wanted);
         for member in &placed {
             let instance = member.instance;
             match instance.phase {
+                Phase::Idle if finished.contains(&instance.id) => {}
                 Phase::Idle => self.plan.launch.push(Launch::Again(instance.id.clone())),
                 _ if is_ending(instance) => {}
                 _ => self.members.push(*member),
             }
         }
-        let missing = self.wanted.saturating_sub(placed.len());
         self.plan.launch.extend(vec![Launch::New; missing]);
         if self.service.is_singleton() {
             let tasks = self.members.len() + self.ending.len();
             self.plan.launch.truncate(self.wanted.saturating_sub(tasks));
         }
         self.capacity().0.min(self.wanted.saturating_sub(1))
+    }
+
+    /// Lets up to `most` finished instances of the target take the place of running ones, and returns them. The others
+    /// are forgotten.
+    fn count_finished(
+        &mut self,
+        may_count: impl Fn(&InstanceId) -> bool,
+        most: usize,
+    ) -> BTreeSet<&'a InstanceId> {
+        let mut counted = BTreeSet::new();
+        for (id, _) in self.workload.finished_with(self.target.config) {
+            if self.service.restart == Restart::OnFailure && counted.len() < most && may_count(id) {
+                counted.insert(id);
+            } else {
+                self.plan.forget_finished.push(id.clone());
+            }
+        }
+        self.wanted -= counted.len();
+        counted
+    }
+
+    /// Returns whether the target has instances, and all that can be launched by now have begun to run. Further ones
+    /// may wait until these are available, which in turn may need a workload that waits for their start.
+    fn has_started(&self) -> bool {
+        let mut current = self.members.iter().filter(|it| it.is_current);
+        self.plan.launch.is_empty()
+            && current.clone().next().is_some()
+            && current.all(|it| it.instance.started.is_some())
     }
 
     /// Returns the instances with volumes that should run, and makes the others spares. A spare stays
@@ -413,6 +451,13 @@ impl<'a> Planner<'a, '_> {
             let last = self.workload.last_failure.as_ref();
             let message = last.map_or("", |failure| &failure.message);
             return Progress::Failed(format!("{failures} new instances have failed: {message}"));
+        }
+        let mut new = self
+            .members
+            .iter()
+            .filter(|it| it.is_current && !is_kept(it));
+        if let Some(reason) = new.find_map(|it| it.gating_failure(self.workload)) {
+            return Progress::Failed(reason);
         }
         let good = self.members.iter().filter(|it| is_good(it));
         let proven = good.filter_map(|it| self.workload.proven_at(it.instance));

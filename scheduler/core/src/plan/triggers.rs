@@ -75,7 +75,7 @@ impl Runs {
     fn times(&self, job: &Job) -> Option<Times> {
         match &job.trigger {
             Trigger::Schedule(schedule) => schedule.times(self.scheduled).ok(),
-            Trigger::Manual | Trigger::Parents(_) => None,
+            Trigger::Manual | Trigger::Parents(_) | Trigger::Deploy(_) => None,
         }
     }
 
@@ -98,7 +98,7 @@ impl Runs {
             return None;
         }
         match &job.trigger {
-            Trigger::Manual => None,
+            Trigger::Manual | Trigger::Deploy(_) => None,
             Trigger::Parents(_) => {
                 if self.have_parents_finished(job) {
                     self.finished_parents.clear();

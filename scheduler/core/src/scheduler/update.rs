@@ -46,6 +46,8 @@ pub(crate) struct Update {
     /// Only in the first update after the start.
     pub(crate) image: Option<Arc<ImageDeclarations>>,
     pub(crate) stage: LaunchStage,
+    /// Whether the executor vouches that nothing has asked the task to end.
+    is_own_exit: bool,
 }
 
 /// The facts about a task's end.
@@ -55,6 +57,8 @@ pub(crate) struct TerminalUpdate {
     pub(crate) stage: LaunchStage,
     /// Whether the cluster has ended the task, and neither its own exit or limits, nor a user's kill.
     pub(crate) is_interruption: bool,
+    /// Whether a task that has finished is known to have done so by itself.
+    pub(crate) is_own_exit: bool,
 }
 
 /// The furthest point that a launch can have reached, according to its terminal update.
@@ -91,6 +95,7 @@ impl Update {
             healthy: status.healthy,
             addresses: addresses.filter_map(|it| it.ip_address.clone()).collect(),
             stage: launch_stage(status, reason),
+            is_own_exit: model::own_exit::is_marked(labels),
         }
     }
 
@@ -105,6 +110,7 @@ impl Update {
             message: self.short_message(),
             stage: self.stage,
             is_interruption: self.is_interruption(),
+            is_own_exit: self.is_own_exit,
         }
     }
 
@@ -112,6 +118,11 @@ impl Update {
     pub(crate) fn hides_cause(&self) -> bool {
         matches!(self.state, TaskState::TaskFailed | TaskState::TaskKilled)
             && self.reason == Some(Reason::Reconciliation)
+    }
+
+    /// Returns whether the master only repeats that the task has finished, without the executor's word on the cause.
+    pub(crate) fn hides_own_exit(&self) -> bool {
+        self.state == TaskState::TaskFinished && self.reason == Some(Reason::Reconciliation)
     }
 
     fn is_interruption(&self) -> bool {

@@ -22,6 +22,10 @@ pub struct HealthCheck {
     pub delay: Duration,
     /// Number of consecutive failures at which the instance is killed. 0 never kills it.
     pub max_failures: u32,
+    /// For a check that never kills, the number of consecutive failures at which the instance is unhealthy, and its
+    /// rollout fails. `None` makes it unhealthy at the first, and leaves the rollout to its timeout.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unhealthy_after: Option<u32>,
 }
 
 /// The test of a health check.
@@ -74,12 +78,21 @@ impl HealthCheck {
             0 => u32::MAX,
             limit => limit,
         };
+        if self.unhealthy_after.is_some() {
+            // Docker makes its first check only after an interval.
+            return (self.grace.max(self.interval), limit);
+        }
         if self.checker != Checker::Any {
             return (self.grace, limit);
         }
         let in_grace = self.grace.div_duration_f64(self.interval) as u32;
         let margin = EXECUTOR_MARGIN.saturating_add(in_grace);
         (Duration::ZERO, limit.saturating_add(margin))
+    }
+
+    /// Returns whether the executor, if it runs this check, reports no failures within the grace period.
+    pub(crate) fn has_grace_on_agent(&self) -> bool {
+        self.checker == Checker::Agent || self.unhealthy_after.is_some()
     }
 
     /// Returns whether an instance that was launched with `other` can stay under this check.

@@ -1,5 +1,6 @@
 //! The settings of a job.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -46,6 +47,20 @@ pub enum Trigger {
     Schedule(Schedule),
     /// A success of each of these jobs since the last run.
     Parents(Vec<Name>),
+    /// A deployment that brings a new definition of the job, or of a workload that names it.
+    Deploy(After),
+}
+
+/// The workloads that a job waits for in a deployment. The fields are those of a [`Service`](super::Service).
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct After {
+    /// Services or groups that the deployment finishes first.
+    pub dependencies: Vec<Name>,
+    /// Jobs that run once, and must succeed.
+    pub jobs: Vec<Name>,
+    /// The dependencies that only have to start.
+    pub until_started: BTreeSet<Name>,
 }
 
 impl Default for Job {

@@ -1,5 +1,6 @@
 //! Definitions of services and jobs.
 
+mod after;
 mod amounts;
 mod checks;
 mod disk;
@@ -29,13 +30,13 @@ pub use disk::{DiskChoice, DiskKind};
 pub use file::{File, FileContent, MAX_FILES, MAX_FILES_BYTES};
 pub(crate) use fingerprint::{is_fingerprint, stable_hash};
 pub use image_settings::{ImageSettings, Tmpfs, Ulimit};
-pub use job::{Job, Trigger};
+pub use job::{After, Job, Trigger};
 pub use model::image_rules::ImageRules;
 pub use pod::{Mount, Pod, PodContainer};
 pub use private_network::PrivateNetwork;
 pub(crate) use publish::variable_prefix;
 pub use schedule::{Cron, Repeat, Schedule, Times};
-pub use service::{Backoff, Count, KillOrder, Rollout, Service, Unreachable};
+pub use service::{Backoff, Count, KillOrder, Restart, Rollout, Service, Unreachable};
 pub use task::{
     Command, Constraint, Container, Engine, EnvValue, Fetch, HostPort, Network, Operator, Port,
     Resources, Task, Volume, VolumeSource,

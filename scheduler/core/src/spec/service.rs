@@ -1,5 +1,6 @@
 //! The settings of a service.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -31,6 +32,28 @@ pub struct Service {
     /// Jobs that run once, and must succeed, before a new definition is rolled out.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub jobs: Vec<Name>,
+    /// The dependencies whose new instances only have to run, and need not be available.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub until_started: BTreeSet<Name>,
+    /// The ends after which an instance is replaced.
+    #[serde(skip_serializing_if = "Restart::is_always")]
+    pub restart: Restart,
+}
+
+/// The ends after which an instance is replaced.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Restart {
+    /// All.
+    #[default]
+    Always,
+    /// All but its own exit with status 0, with which it has finished.
+    OnFailure,
+}
+
+impl Restart {
+    fn is_always(&self) -> bool {
+        *self == Self::Always
+    }
 }
 
 /// The number of instances of a service.
@@ -129,6 +152,8 @@ impl Default for Service {
             kill_order: KillOrder::default(),
             dependencies: Vec::new(),
             jobs: Vec::new(),
+            until_started: BTreeSet::new(),
+            restart: Restart::Always,
         }
     }
 }

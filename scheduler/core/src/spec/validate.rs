@@ -11,7 +11,8 @@ use thiserror::Error;
 
 use super::{
     Checker, Command, Constraint, Count, DiskChoice, DiskKind, Engine, HostPort, IpcMode, Job,
-    Kind, Network, Operator, PortRef, Probe, Service, Spec, Task, Trigger, Volume, VolumeSource,
+    Kind, Network, Operator, PortRef, Probe, Restart, Service, Spec, Task, Trigger, Volume,
+    VolumeSource,
 };
 use crate::Timestamp;
 use crate::placement::whole_match;
@@ -27,6 +28,9 @@ const MAX_AMOUNT: f64 = 1e12;
 
 /// Shortest interval and timeout of a check.
 const MIN_CHECK_TIME: Duration = Duration::from_millis(100);
+
+/// Maximum number of failures that a check tolerates if it doesn't kill. Executors report only the first 800 of a series.
+const MAX_UNHEALTHY_AFTER: u32 = 500;
 
 /// A mistake in a definition.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -344,6 +348,13 @@ impl Problems {
             "rollout/canary",
             "can't run beside a singleton, persistent volumes, or an instance on each agent",
         );
+        if service.restart == Restart::OnFailure {
+            let message = "can't be 'on-failure' for an instance on each agent";
+            self.require(service.count != Count::PerAgent, "restart", message);
+            let message = "needs the Mesos containerizer for 'on-failure': Docker doesn't tell whether it has \
+                           stopped a container itself";
+            self.require(task.engine() == Engine::Mesos, "restart", message);
+        }
         let factor = service.backoff.factor;
         self.require(
             factor.is_finite() && factor >= 1.0,
@@ -367,6 +378,11 @@ impl Problems {
             let runs = !is_command || task.pod.is_some() || service.agent_check() == Some(index);
             self.require(runs, &path, "only one check can be a command");
             self.check_times(&path, check.interval, check.timeout);
+            self.require(
+                check.unhealthy_after <= Some(MAX_UNHEALTHY_AFTER),
+                &format!("{path}/failures"),
+                &format!("must be at most {MAX_UNHEALTHY_AFTER} for a check that doesn't kill"),
+            );
             match &check.probe {
                 Probe::Http {
                     port, path: target, ..
@@ -444,6 +460,11 @@ impl Problems {
         );
         match &job.trigger {
             Trigger::Manual => {}
+            Trigger::Deploy(_) => {
+                let message =
+                    "can't be set for a job with 'on_deploy', which has no schedule to pause";
+                self.require(!job.disabled, "disabled", message);
+            }
             Trigger::Parents(parents) => {
                 self.require(!parents.is_empty(), "trigger", "needs a parent")
             }

@@ -10,7 +10,7 @@ use crate::Timestamp;
 /// The instances that a service should have, and those that it has.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Availability {
-    /// Number of instances that should run.
+    /// Number of instances that should run. Those that have finished don't count.
     pub wanted: usize,
     /// Number of instances of any version that are [available](Workload::is_available).
     pub available: usize,
@@ -50,7 +50,7 @@ impl Availability {
         workload.spec().service().filter(|_| !workload.is_removed)?;
         let available = || workload.tasks().filter(|it| workload.is_available(it, now));
         Some(Self {
-            wanted: workload.count() as usize,
+            wanted: (workload.count() as usize).saturating_sub(workload.finished_count()),
             available: available().count(),
             hosts: BTreeSet::from_iter(available().map(|it| &it.agent.host)).len(),
         })

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{DeploymentId, Name, Timestamp, Version};
 
-/// A change of services. It locks them until it ends.
+/// A change of services, and of jobs that run on deployment. It locks them until it ends.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Deployment {
     /// Its ID.
@@ -29,10 +29,10 @@ pub struct Deployment {
     pub end: Option<(Timestamp, Outcome)>,
 }
 
-/// The part of a deployment that concerns one service.
+/// The part of a deployment that concerns one service or job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Action {
-    /// The service.
+    /// The service or job.
     pub name: Name,
     /// The change that is made to it.
     pub kind: ActionKind,

@@ -5,14 +5,15 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::Name;
-use crate::spec::Service;
+use crate::spec::Spec;
 
-/// The gates that a service's current version has not passed yet. Only a new definition has gates: a
+/// The gates that a workload's current version has not passed yet. Only a new definition has gates: a
 /// rollback runs no job and starts no canary.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Gates {
-    /// The jobs that must succeed first, each with the number of its run once that is due.
+    /// The jobs that must succeed first, each with the number of its run once that is due. A job that runs on
+    /// deployment gets no number: the outcome of its own version counts.
     pub jobs: BTreeMap<Name, Option<u64>>,
     /// Whether a user must promote it.
     pub needs_promotion: bool,
@@ -20,15 +21,19 @@ pub struct Gates {
     /// a canary. Its own definition may have another number.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kept_count: Option<u32>,
+    /// For a job that runs on deployment, the number of its own run, once it has passed the other gates.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub run: Option<u64>,
 }
 
 impl Gates {
     /// Returns the gates of a new definition. A canary needs a version that serves beside it.
-    pub(crate) fn of(service: &Service, has_served: bool) -> Self {
+    pub(crate) fn of(spec: &Spec, has_served: bool) -> Self {
+        let jobs = spec.jobs_before().iter();
         Self {
-            jobs: service.jobs.iter().map(|job| (job.clone(), None)).collect(),
-            needs_promotion: service.rollout.canary > 0 && has_served,
-            kept_count: None,
+            jobs: jobs.map(|job| (job.clone(), None)).collect(),
+            needs_promotion: has_served && spec.service().is_some_and(|it| it.rollout.canary > 0),
+            ..Self::default()
         }
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{Outcome, Revision, Workload};
+use super::{Outcome, Revision, RunResult, Workload};
 use crate::Version;
 use crate::spec::{Count, Kind, Spec};
 
@@ -12,6 +12,7 @@ impl Workload {
     /// chosen only if no other has succeeded, and never if it has a job or a canary.
     pub fn previous_version(&self) -> Option<Version> {
         if let Some(serving) = self.target().filter(|_| !self.gates.is_empty())
+            && serving.spec.service().is_some()
             && !self.has_failed(serving)
         {
             return Some(serving.version);
@@ -20,8 +21,8 @@ impl Workload {
         let failed =
             BTreeSet::from_iter(all().filter(|it| self.has_failed(it)).map(|it| it.config));
         let has_worked = |it: &Revision| match (self.outcomes.get(&it.version), it.spec.service()) {
-            (_, None) | (Some(Outcome::Succeeded), _) => Some(true),
-            (Some(Outcome::Failed { .. }), _) => None,
+            (Some(Outcome::Failed { .. }), _) | (Some(Outcome::Cancelled), None) => None,
+            (None, None) | (Some(Outcome::Succeeded), _) => Some(true),
             (Some(Outcome::Cancelled), Some(service)) => {
                 let has_gates = !service.jobs.is_empty() || service.rollout.canary > 0;
                 (!has_gates && !failed.contains(&it.config)).then_some(false)
@@ -86,6 +87,14 @@ impl Workload {
             .service()
             .is_some_and(|it| it.count == Count::Fixed(0))
             && same.any(|it| self.has_failed(it))
+    }
+
+    /// Returns whether a job's last run has succeeded, and a deployment of its present definition has, too.
+    pub(crate) fn has_run_successfully(&self) -> bool {
+        let mut alike = self.revisions.values().filter(|it| it.spec == *self.spec());
+        let last = self.runs.history.back();
+        last.is_some_and(|it| it.result == RunResult::Succeeded)
+            && alike.any(|it| self.outcomes.get(&it.version) == Some(&Outcome::Succeeded))
     }
 
     pub(crate) fn has_failed(&self, revision: &Revision) -> bool {

@@ -10,7 +10,9 @@ use model::claims::ClaimStatus;
 use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 
-use super::{DeploymentId, FormerPort, Gates, Instance, Outcome, Phase, PortFault, Runs};
+use super::{
+    DeploymentId, FinishedInstance, FormerPort, Gates, Instance, Outcome, Phase, PortFault, Runs,
+};
 use crate::plan::STABLE_UPTIME;
 use crate::spec::{Count, Service, Spec};
 use crate::{InstanceId, Name, Timestamp, Version, VolumeId};
@@ -32,6 +34,8 @@ pub struct Workload {
     /// The instances that keep their volumes and don't run, because fewer are wanted. The last one
     /// starts first.
     pub spares: Vec<InstanceId>,
+    /// The instances that have finished. Those with volumes are also among the idle [`Self::instances`].
+    pub finished: OrdMap<InstanceId, FinishedInstance>,
     /// The published numbers that the users of a service were given, by the keys of its ports.
     pub used_ports: BTreeMap<String, u16>,
     /// The numbers that only earlier tasks of its users have.
@@ -42,9 +46,11 @@ pub struct Workload {
     pub deployment: Option<DeploymentId>,
     /// The progress of its current version.
     pub stage: Stage,
+    /// Whether tasks of its current version have begun to run during its rollout. It stays set if they end.
+    pub has_started: bool,
     /// The conditions for the rollout of its current version.
     pub gates: Gates,
-    /// The end of each of a service's versions that has one.
+    /// The end of each version that was deployed and has one.
     pub outcomes: OrdMap<Version, Outcome>,
     /// The latest version that has succeeded.
     pub stable: Option<Version>,
@@ -77,7 +83,7 @@ pub struct Workload {
 pub enum Stage {
     /// It waits for its dependencies and jobs.
     Waiting {
-        /// The version that runs meanwhile. `None` for a new service.
+        /// The version that runs meanwhile. `None` for a new service. A job's runs always use its current version.
         before: Option<Version>,
         /// The change that began the wait. Changes of dependencies count from this one on.
         since: Version,
@@ -302,11 +308,13 @@ impl Workload {
             current,
             instances: OrdMap::new(),
             spares: Vec::new(),
+            finished: OrdMap::new(),
             used_ports: BTreeMap::new(),
             former_ports: BTreeMap::new(),
             is_removed: false,
             deployment: None,
             stage: Stage::Done,
+            has_started: false,
             gates: Gates::default(),
             outcomes: OrdMap::new(),
             stable: None,

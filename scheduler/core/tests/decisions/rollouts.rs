@@ -29,6 +29,7 @@ pub(crate) fn checked(command: &str, count: u32) -> Spec {
         timeout: Duration::from_secs(1),
         delay: Duration::ZERO,
         max_failures: 2,
+        unhealthy_after: None,
     };
     let mut spec = service(command, count, |it| it.health_checks.push(check));
     spec.task.ports.push(Port::default());

@@ -39,6 +39,8 @@ const SYNONYMS: &[(&str, &str)] = &[
         "stopgraceperiod terminationgraceperiodseconds killtimeout",
     ),
     ("rollout", "strategy update updateconfig upgradestrategy"),
+    ("restart", "restartpolicy"),
+    ("until", "condition"),
     ("schedule", "cron every periodic"),
     ("timezone", "tz"),
     ("retries", "backofflimit attempts"),
@@ -64,7 +66,7 @@ const ADVICE: &[(&str, &str, &str)] = &[
     ("service", "job", "write either 'service' or 'job'"),
     (
         "service",
-        "schedule cron timezone retries retrydelay timelimit maxlateness concurrent resume disabled",
+        "schedule cron timezone retries retrydelay timelimit maxlateness concurrent resume disabled ondeploy",
         "only a job has it. Write `job: NAME` for a task that ends",
     ),
     (
@@ -81,11 +83,6 @@ const ADVICE: &[(&str, &str, &str)] = &[
         "health",
         "path interval grace failures",
         "indent it below 'health'",
-    ),
-    (
-        "rollout",
-        "restart restartpolicy",
-        "leave it out, since a service is always restarted",
     ),
     ("retries", "restart restartpolicy", "use 'retries'"),
     (

@@ -183,7 +183,6 @@ pub(super) fn env(env: &Field<'_>, secrets: &Secrets) -> BTreeMap<String, EnvVal
 fn service(app: &Field<'_>, path: &str, task: &Task) -> Service {
     let delays = ["backoffSeconds", "backoffFactor", "maxLaunchDelaySeconds"];
     Service {
-        jobs: Vec::new(),
         count: Count::Fixed(app.get("instances").gives("count").whole().unwrap_or(1)),
         health_checks: checks::health_checks(app),
         readiness_checks: checks::readiness_checks(app, task),
@@ -192,6 +191,7 @@ fn service(app: &Field<'_>, path: &str, task: &Task) -> Service {
         unreachable: unreachable(app, task),
         kill_order: kill_order(app),
         dependencies: dependencies(app, &resolve(path, "..")),
+        ..Service::default()
     }
 }
 

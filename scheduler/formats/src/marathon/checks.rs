@@ -107,6 +107,7 @@ pub(super) fn timed(check: &Field<'_>, probe: Probe, checker: Checker) -> Health
         timeout: seconds(&check.get("timeoutSeconds"), 20),
         delay: seconds(&check.get("delaySeconds"), 15),
         max_failures: check.get("maxConsecutiveFailures").whole().unwrap_or(3),
+        unhealthy_after: None,
     }
 }
 

@@ -95,6 +95,9 @@ fn keep_short_form(spec: &mut Spec, old: &Workload, is_same: impl Fn(&str) -> bo
         ..before.rollout
     };
     new.jobs.clone_from(&before.jobs);
+    let kept = new.dependencies.iter();
+    new.until_started = (kept.filter(|it| before.until_started.contains(it)).cloned()).collect();
+    new.restart = before.restart;
     spec.task.uses.clone_from(&old.spec().task.uses);
     spec.task.expands_addresses = old.spec().task.expands_addresses;
     if is_same("cmd") && is_same("args") {
@@ -123,6 +126,9 @@ fn keep_short_form(spec: &mut Spec, old: &Workload, is_same: impl Fn(&str) -> bo
     spec.task.image_settings = old.spec().task.image_settings.clone();
     if is_same("healthChecks") {
         new.health_checks.clone_from(&before.health_checks);
+    }
+    for (check, before) in new.health_checks.iter_mut().zip(&before.health_checks) {
+        check.unhealthy_after = before.unhealthy_after.filter(|_| check.max_failures == 0);
     }
     if is_same("readinessChecks") {
         for (check, before) in new

@@ -1,8 +1,10 @@
 //! The short form, which docs/reference/short-form.md describes. An unknown key is a mistake here.
 
+mod after;
 mod doubts;
 pub(crate) mod files;
 mod image_settings;
+mod job;
 mod private_network;
 mod service;
 mod task;
@@ -11,7 +13,7 @@ mod write;
 use std::collections::BTreeMap;
 
 use scheduler_core::Name;
-use scheduler_core::spec::{Count, Job, Kind, Spec, Trigger};
+use scheduler_core::spec::{Count, Kind, Spec};
 
 pub(crate) use write::{KEY_ORDER, read_back, write};
 
@@ -32,8 +34,8 @@ pub(crate) fn read(field: &Field<'_>, scope: &Scope<'_>, found: &mut Definitions
         let kept = name.as_ref().and_then(|it| kept_count(field, it, scope));
         found.kept_counts.extend(name.clone().zip(kept));
         let kind = match is_service {
-            true => Kind::Service(service::read(field, name.as_ref(), &task, kept, scope)),
-            false => Kind::Job(job(field, name.as_ref(), scope)),
+            true => Kind::Service(service::read(field, name.as_ref(), &mut task, kept, scope)),
+            false => Kind::Job(job::read(field, name.as_ref(), scope)),
         };
         let description = field.get("description").filled();
         let notes = BTreeMap::from_iter(description.map(|it| ("description".to_owned(), it)));
@@ -51,50 +53,5 @@ fn kept_count(field: &Field<'_>, name: &Name, scope: &Scope<'_>) -> Option<u32> 
     match scope.state.workload(name)?.spec().service()?.count {
         Count::Fixed(count) if !field.has("instances") => Some(count),
         _ => None,
-    }
-}
-
-fn job(job: &Field<'_>, name: Option<&Name>, scope: &Scope<'_>) -> Job {
-    let (schedule, after) = (job.get("schedule").gives("trigger"), job.get("after"));
-    let zone = job.get("timezone");
-    let trigger = match schedule.text() {
-        Some(expression) => {
-            after.forbid("can't be combined with 'schedule'");
-            let utc = chronos::schedule(&expression, None);
-            // If the expression is valid by itself, any problem is the zone's.
-            if zone.is_set() && utc.times(Default::default()).is_ok() {
-                zone.clone().gives("trigger");
-            }
-            Trigger::Schedule(chronos::schedule(&expression, zone.filled()))
-        }
-        None if after.is_blank() => Trigger::Manual,
-        None => {
-            let parents = after.gives("trigger").one_or_more();
-            let is_job = |it: &Name| scope.is_job(it);
-            let find = |it: &Field<'_>| Scope::after(name, it, is_job, is_job);
-            Trigger::Parents(parents.iter().filter_map(find).collect())
-        }
-    };
-    if !schedule.is_set() {
-        zone.forbid("needs a 'schedule'");
-    }
-    let usual = Job::default();
-    Job {
-        trigger,
-        retries: job
-            .get("retries")
-            .gives("retries")
-            .whole()
-            .unwrap_or(usual.retries),
-        retry_delay: job
-            .get("retry_delay")
-            .duration()
-            .unwrap_or(usual.retry_delay),
-        time_limit: job.get("time_limit").gives("time_limit").duration(),
-        max_lateness: job.get("max_lateness").duration(),
-        concurrent: job.get("concurrent").is_on(),
-        resume: job.get("resume").is_on(),
-        disabled: job.get("disabled").is_on(),
-        ..usual
     }
 }

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use scheduler_core::Name;
 use scheduler_core::spec::{
-    Backoff, Checker, Count, HealthCheck, HostPort, PortRef, Probe, ReadinessCheck, Rollout,
-    Service, Task,
+    Backoff, Checker, Count, Engine, HealthCheck, HostPort, PortRef, Probe, ReadinessCheck,
+    Restart, Rollout, Service, Task,
 };
 
 use crate::field::Field;
@@ -27,7 +27,7 @@ const CHECK_FAILURES: u32 = 5;
 pub(super) fn read(
     field: &Field<'_>,
     name: Option<&Name>,
-    task: &Task,
+    task: &mut Task,
     kept: Option<u32>,
     scope: &Scope<'_>,
 ) -> Service {
@@ -38,8 +38,10 @@ pub(super) fn read(
     });
     let health = field.get("health").gives("health_checks").one_or_more();
     let ready = field.get("ready").gives("readiness_checks").one_or_more();
-    let after = field.get("after").gives("dependencies").one_or_more();
-    let health_checks = Vec::from_iter(health.iter().map(|it| health_check(it, task)));
+    let checks = health.iter().enumerate();
+    let health_checks: Vec<_> = checks
+        .map(|(index, it)| health_check(it, index, task))
+        .collect();
     let commands = health.iter().zip(&health_checks);
     for (check, _) in (commands.filter(|(_, it)| it.probe.is_command())).skip(1) {
         check.forbid("only one check can be a command: join the commands with &&");
@@ -51,10 +53,7 @@ pub(super) fn read(
     if is_singleton && !matches!(count, Count::Fixed(0 | 1)) {
         singleton.forbid("needs 'instances' of 0 or 1");
     }
-    let has_services = |it: &Name| scope.has_services(it);
-    let exists = |it: &Name| has_services(it) || scope.is_job(it);
-    let after = (after.iter()).filter_map(|it| Scope::after(name, it, exists, has_services));
-    let (jobs, dependencies) = after.partition(|it| scope.is_job(it) && !has_services(it));
+    let after = super::after::read(field, name, scope);
     let usual = Service::default();
     Service {
         count,
@@ -63,10 +62,27 @@ pub(super) fn read(
         rollout: rollout(&field.get("rollout"), task, count, is_singleton),
         unreachable: usual.unreachable.filter(|_| !is_singleton),
         backoff: backoff(&field.get("backoff")),
-        dependencies,
-        jobs,
+        dependencies: after.dependencies,
+        jobs: after.jobs,
+        until_started: after.until_started,
+        restart: restart(&field.get("restart").gives("restart"), task),
         ..usual
     }
+}
+
+/// Reads the policy. `on-failure` chooses the containerizer that can have it.
+fn restart(field: &Field<'_>, task: &mut Task) -> Restart {
+    let choices = [
+        ("always", Restart::Always),
+        ("on-failure", Restart::OnFailure),
+    ];
+    let restart = field.choice(&choices).unwrap_or_default();
+    if let Some(container) = &mut task.container
+        && (restart, container.engine) == (Restart::OnFailure, Engine::Any)
+    {
+        container.engine = Engine::Mesos;
+    }
+    restart
 }
 
 /// Reads the name of a port. The default is the first port.
@@ -98,7 +114,7 @@ fn path(field: &Field<'_>) -> Option<String> {
     })
 }
 
-fn health_check(check: &Field<'_>, task: &Task) -> HealthCheck {
+fn health_check(check: &Field<'_>, index: usize, task: &Task) -> HealthCheck {
     let (target, check) = expand(check);
     let (port, tls) = (port(&check.get("port"), task), check.get("tls"));
     let probe = match (command_probe(&check.get("command")), path(&target)) {
@@ -118,6 +134,10 @@ fn health_check(check: &Field<'_>, task: &Task) -> HealthCheck {
             Probe::Tcp(port)
         }
     };
+    let failures = check.get("failures");
+    let failures = failures.gives(&format!("health_checks/{index}/failures"));
+    let failures = failures.whole().unwrap_or(CHECK_FAILURES);
+    let kills = check.get("kill").flag().unwrap_or(true);
     HealthCheck {
         probe,
         checker: Checker::Any,
@@ -125,7 +145,8 @@ fn health_check(check: &Field<'_>, task: &Task) -> HealthCheck {
         interval: check.get("interval").duration().unwrap_or(CHECK_INTERVAL),
         timeout: check.get("timeout").duration().unwrap_or(CHECK_TIMEOUT),
         delay: Duration::ZERO,
-        max_failures: check.get("failures").whole().unwrap_or(CHECK_FAILURES),
+        max_failures: if kills { failures } else { 0 },
+        unhealthy_after: (!kills && failures > 0).then_some(failures),
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use scheduler_core::Name;
 use scheduler_core::spec::{
     Command, Count, Engine, EnvValue, Fetch, HealthCheck, HostPort, Job, Kind, Network, Port,
-    PortRef, Probe, ReadinessCheck, Service, Spec, Task, Trigger, Volume, VolumeSource,
+    PortRef, Probe, ReadinessCheck, Restart, Service, Spec, Task, Trigger, Volume, VolumeSource,
 };
 use serde_json::{Value, json};
 
@@ -43,6 +43,11 @@ pub(crate) fn write(name: &Name, spec: &Spec) -> Value {
         "description": spec.notes.get("description"),
         "private_network": spec.is_member().then_some(true),
         "uses": references(name, spec.uses()),
+        "after": match spec.job().map(|it| &it.trigger) {
+            Some(Trigger::Parents(parents)) => references(name, parents.iter()),
+            _ => super::after::write(name, spec),
+        },
+        "on_deploy": spec.runs_on_deploy().then_some(true),
     });
     let task = extended(
         task(&spec.task),
@@ -54,8 +59,7 @@ pub(crate) fn write(name: &Name, spec: &Spec) -> Value {
 /// Reads a short form that was written from `spec`.
 pub(crate) fn read_back(written: &Value, spec: &Spec) -> Option<Spec> {
     let settings = Settings::default();
-    let jobs = spec.service().map_or(&[][..], |it| &it.jobs);
-    let scope = Scope::new(written, &settings.state).with_jobs(jobs);
+    let scope = Scope::new(written, &settings.state).with_jobs(spec.jobs_before());
     let found = settings.collect(written, |root, found| super::read(root, &scope, found));
     Some(found.ok()?.workloads.pop()?.spec)
 }
@@ -185,7 +189,10 @@ fn service(name: &Name, it: &Service, task: &Task) -> Value {
             "factor": number(backoff.factor),
             "max": time(backoff.max),
         },
-        "after": references(name, it.dependencies.iter().chain(&it.jobs)),
+        "restart": match it.restart {
+            Restart::Always => "always",
+            Restart::OnFailure => "on-failure",
+        },
     })
 }
 
@@ -202,7 +209,8 @@ fn health(it: &HealthCheck, task: &Task) -> Value {
         "grace": time(it.grace),
         "interval": time(it.interval),
         "timeout": time(it.timeout),
-        "failures": it.max_failures,
+        "failures": it.unhealthy_after.unwrap_or(it.max_failures),
+        "kill": it.unhealthy_after.map(|_| false),
     });
     extended(probe, times)
 }
@@ -230,10 +238,6 @@ fn job(name: &Name, it: &Job) -> Value {
         "job": name,
         "schedule": schedule,
         "timezone": zone,
-        "after": match &it.trigger {
-            Trigger::Parents(parents) => references(name, parents.iter()),
-            Trigger::Manual | Trigger::Schedule(_) => Value::Null,
-        },
         "retries": it.retries,
         "retry_delay": time(it.retry_delay),
         "time_limit": it.time_limit.map(time),
@@ -244,14 +248,17 @@ fn job(name: &Name, it: &Job) -> Value {
     })
 }
 
-/// Writes full names. One at the top gets a slash, or it could mean a neighbour of `own`.
 fn references<'a>(own: &Name, names: impl Iterator<Item = &'a Name>) -> Value {
-    let is_in_group = |name: &Name| name.groups().next().is_some();
-    let write = |name: &Name| match is_in_group(own) && !is_in_group(name) {
-        true => format!("/{name}"),
-        false => name.to_string(),
-    };
-    names.map(write).collect()
+    names.map(|it| reference(own, it)).collect()
+}
+
+/// Writes a full name. One at the top gets a slash, or it could mean a neighbour of `own`.
+pub(super) fn reference(own: &Name, name: &Name) -> String {
+    if own.group().is_some() && name.group().is_none() {
+        format!("/{name}")
+    } else {
+        name.to_string()
+    }
 }
 
 fn number(number: f64) -> Value {

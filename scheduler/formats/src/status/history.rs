@@ -15,7 +15,7 @@ pub struct VersionStatus {
     pub version: String,
     /// The user who has asked for it, if that is known.
     pub author: Option<String>,
-    /// The end of its rollout, such as `succeeded`. `None` for a job, and if it is not known.
+    /// The end of its rollout, such as `succeeded`. `None` for a job that no deployment has run, and if it is not known.
     pub outcome: Option<String>,
     /// Its differences from the version before it.
     pub changes: Vec<String>,

@@ -72,10 +72,11 @@ pub(super) fn awaited_later<'a>(workload: &Workload, state: &'a State) -> Vec<&'
         return Vec::new();
     };
     let spec = workload.spec();
-    let after = spec.service().into_iter().flat_map(|it| &it.dependencies);
+    let after = spec.dependencies().iter().chain(spec.jobs_before());
     let needed = Vec::from_iter(after.chain(spec.uses()));
     let all = state.workloads.values();
     all.filter(|it| !it.is_removed && it.stage != Stage::Done && it.current.version >= since)
+        .filter(|it| !it.has_started || !spec.waits_until_started(&it.name))
         .map(|it| &it.name)
         .filter(|it| ![first, &workload.name].contains(it))
         .filter(|it| needed.iter().any(|name| it.is_within(name)))
@@ -144,15 +145,14 @@ pub(super) fn failed_jobs<'a>(
     workload: &'a Workload,
     state: &'a State,
 ) -> impl Iterator<Item = &'a Name> {
-    let service = failed_version(workload).and_then(|it| it.0.spec.service());
+    let failed = failed_version(workload).into_iter();
     let has_failed = |job: &&Name| {
         state
             .workload(job)
             .is_some_and(|it| it.runs.errors_since_success > 0)
     };
-    service
-        .into_iter()
-        .flat_map(|it| &it.jobs)
+    failed
+        .flat_map(|it| it.0.spec.jobs_before())
         .filter(has_failed)
 }
 
@@ -165,6 +165,9 @@ fn obstacle(workload: &Workload, obstacle: &Obstacle) -> String {
         }
         Obstacle::Dependency(name) if workload.gates.jobs.contains_key(name) => {
             format!("Its rollout waits until a run of the job {name} has succeeded.")
+        }
+        Obstacle::Dependency(name) if workload.spec().waits_until_started(name) => {
+            format!("It waits until {name} has started.")
         }
         Obstacle::Dependency(name) => format!("It waits until {name} is rolled out."),
         Obstacle::Ending(host) => {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use model::TaskId;
 use model::claims::{ClaimState, ClaimStatus};
 use scheduler_core::spec::Job;
-use scheduler_core::state::{Instance, Obstacle, Phase, Shortage, Waiting, Workload};
+use scheduler_core::state::{Instance, Obstacle, Phase, Shortage, Stage, Waiting, Workload};
 use scheduler_core::{Timestamp, shell_word};
 use task_names::shown_in;
 
@@ -31,16 +31,23 @@ pub(super) fn service_summary(workload: &Workload, now: Timestamp) -> (Vec<Strin
     let is_canary = |it: &&Instance| workload.canary().is_some_and(|of| of.config == it.config);
     let serving = workload.canary().and(workload.target());
     let is_current = |it: &&Instance| it.config == serving.unwrap_or(&workload.current).config;
+    let config = serving.unwrap_or(&workload.current).config;
+    let finished = workload.finished_with(config).count();
     let (up, wanted) = (
         workload.tasks().filter(is_up).filter(is_current).count(),
-        workload.count(),
+        workload.count().saturating_sub(finished as u32),
     );
     let old = workload
         .tasks()
         .filter(|it| !is_current(it) && !is_canary(it))
         .count();
     let (counts, is_short) = (workload.counts(), up < wanted as usize);
-    let mut parts = vec![format!("{up}/{wanted}")];
+    let has_finished = finished > 0 && wanted == 0;
+    let mut parts = Vec::new();
+    if !has_finished {
+        parts.push(format!("{up}/{wanted}"));
+        parts.extend((finished > 0).then(|| format!("{finished} finished")));
+    }
     if let Some(canary) = workload.canary().and_then(|it| it.spec.service()) {
         let up = workload.tasks().filter(is_up).filter(is_canary).count();
         parts.push(format!("canary {up}/{}", canary.rollout.canary.min(wanted)));
@@ -55,6 +62,7 @@ pub(super) fn service_summary(workload: &Workload, now: Timestamp) -> (Vec<Strin
     let delay = (workload.delay).filter(|it| is_missing || it.is_crash_loop(now));
     let is_away = matches!(workload.obstacle, Some(Obstacle::AgentAway(_)));
     let word = match delay {
+        _ if has_finished && serving.is_none() => "finished",
         _ if is_short && is_away => "unreachable",
         Some(_) => "failing",
         None if workload.deployment.is_some() => "deploying",
@@ -146,7 +154,12 @@ pub(super) fn job_summary(workload: &Workload, job: &Job, now: Timestamp) -> (Ve
                 .map(|it| format!("next run in {}", rough(it.since(now)))),
         ),
     }
-    (parts, runs.errors_since_success > 0)
+    let has_failed =
+        workload.deployment.is_none() && workload.stage != Stage::Done && !workload.is_removed;
+    if has_failed {
+        parts.push("its deployment has failed".to_owned());
+    }
+    (parts, runs.errors_since_success > 0 || has_failed)
 }
 
 pub(super) fn obstacle_summary(obstacle: &Obstacle) -> String {

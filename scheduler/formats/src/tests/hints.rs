@@ -105,7 +105,7 @@ fn keys_of_other_tools_are_translated() {
         ("ports: [{containerPort: 80}]", "use 'container'"),
         ("health: {retries: 3}", "use 'failures'"),
         ("rollout: {maxSurge: 1}", "use 'max_over'"),
-        ("restart: always", "always restarted"),
+        ("restart_policy: always", "use 'restart'"),
         ("schedule: 0 3 * * *", "only a job has it"),
         ("canary: 1", "indent it below 'rollout'"),
     ]);

@@ -40,7 +40,8 @@ impl Admission<'_> {
             return Err(Refusal::Stale(name.clone()));
         }
         let next = self.next_version(name, spec, edits)?;
-        if old.is_none_or(|it| it.current.config != next.config || has_failed(it)) {
+        let is_new = old.is_none_or(|it| it.current.config != next.config || has_failed(it));
+        if is_new || next.spec.runs_on_deploy() {
             edits.gates.insert(name.clone(), gates_of(old, &next));
         }
         Ok(next)
@@ -104,7 +105,8 @@ impl Admission<'_> {
         edits.gates.insert(name.clone(), Gates::default());
         edits.rolled_back.insert(name.clone());
         // After a restart, two configurations have the same definition.
-        if workload.tasks().any(|it| it.config == revision.config) {
+        let has_finished = workload.finished_with(revision.config).next().is_some();
+        if has_finished || workload.tasks().any(|it| it.config == revision.config) {
             next.config = revision.config;
         }
         Ok(next)
@@ -173,6 +175,10 @@ fn check_kind(old: &Workload, spec: &Spec) -> Result<(), Refusal> {
              `mesos remove {name} --destroy-volumes` destroys them"
         );
         Err(invalid(name, "name", message))
+    } else if !old.is_removed && (old.spec().runs_on_deploy() || spec.runs_on_deploy()) {
+        let kind = old.spec().job().map_or("service", |_| "job");
+        let message = format!("is that of a {kind}: run `mesos remove {name}`, and deploy again");
+        Err(invalid(name, "name", message))
     } else {
         Err(Refusal::Exists(name.clone()))
     }
@@ -209,18 +215,19 @@ fn changes_volumes(old: &Workload, task: &Task) -> bool {
     before != after && (!old.is_removed || gets_data_back)
 }
 
-/// Returns the latest version that is current or runs, and whose instances suit `spec`.
+/// Returns the latest version that is current, runs or has finished, and whose instances suit `spec`.
 fn version_with_same_instances<'a>(workload: &'a Workload, spec: &Spec) -> Option<&'a Revision> {
     let running = workload.tasks().map(|it| it.version);
+    let running = running.chain(workload.finished.values().map(|it| it.version));
     let versions: BTreeSet<_> = running.chain([workload.current.version]).collect();
     let mut revisions = versions.iter().filter_map(|it| workload.revisions.get(it));
     Some(revisions.rfind(|it| spec.has_same_instances(&it.spec))?)
 }
 
-/// Returns the gates of a service's next definition.
+/// Returns the gates of a workload's next definition.
 fn gates_of(old: Option<&Workload>, next: &Revision) -> Gates {
     let Some(service) = next.spec.service() else {
-        return Gates::default();
+        return Gates::of(&next.spec, false);
     };
     let has_served = |it: &&Workload| {
         let has_worked = it.stable.is_some() || it.stage == Stage::Done;
@@ -233,7 +240,7 @@ fn gates_of(old: Option<&Workload>, next: &Revision) -> Gates {
         it.current.config != next.config && running > service.rollout.canary as usize
     };
     let is_new = old.filter(has_served).is_some_and(|it| !still_serves(it));
-    Gates::of(service, is_new && service.count != Count::Fixed(0))
+    Gates::of(&next.spec, is_new && service.count != Count::Fixed(0))
 }
 
 /// Gives an earlier definition the present number of instances, or the present state of a job.

@@ -17,7 +17,7 @@ pub(crate) struct Edits {
     pub(crate) workloads: BTreeMap<Name, Option<Revision>>,
     /// The restarted form of each version that serves while the current one waits.
     pub(crate) renewed: BTreeMap<Name, Revision>,
-    /// The gates of the services that get a new definition or an earlier one. The others keep theirs.
+    /// The gates of the workloads that get a new definition or an earlier one. The others keep theirs.
     pub(crate) gates: BTreeMap<Name, Gates>,
     /// The workloads that the request names, even without a difference.
     pub(crate) named: BTreeSet<Name>,
@@ -45,18 +45,22 @@ impl Edits {
     /// Returns the services that a workload uses after the edits, also through the jobs before its rollout.
     pub(crate) fn used_services(&self, state: &State, name: &Name) -> Vec<Name> {
         let spec = self.spec(state, name);
-        let jobs = spec.and_then(Spec::service).into_iter();
-        let jobs = jobs.flat_map(|it| &it.jobs);
-        let specs = jobs.filter_map(|it| self.spec(state, it)).chain(spec);
+        let jobs = spec.into_iter().flat_map(Spec::jobs_before);
+        // A job that runs on deployment waits for its services itself.
+        let specs = jobs.filter_map(|it| self.spec(state, it));
+        let specs = specs.filter(|it| !it.runs_on_deploy()).chain(spec);
         specs.flat_map(Spec::uses).cloned().collect()
     }
 
-    /// Returns all that a service waits for after the edits: its dependencies, its groups', and the services that it uses.
+    /// Returns all that a workload waits for after the edits: its dependencies, its groups', the services that it uses,
+    /// and its jobs that run on deployment.
     pub(crate) fn dependencies(&self, state: &State, name: &Name) -> Vec<Name> {
-        let Some(service) = self.spec(state, name).and_then(Spec::service) else {
+        let Some(spec) = self.spec(state, name).filter(|it| it.is_deployed()) else {
             return Vec::new();
         };
-        let mut all = service.dependencies.clone();
+        let mut all = spec.dependencies().to_vec();
+        let runs_on_deploy = |it: &&Name| self.spec(state, it).is_some_and(Spec::runs_on_deploy);
+        all.extend(spec.jobs_before().iter().filter(runs_on_deploy).cloned());
         all.extend(self.used_services(state, name));
         for name in name.groups() {
             let edited = self.groups.get(&name).map(Option::as_ref);
@@ -73,7 +77,7 @@ impl Edits {
         ids.into_iter().collect()
     }
 
-    /// Returns the deployment for the edits, unless they only concern jobs.
+    /// Returns the deployment for the edits, unless they only concern jobs that no deployment runs.
     pub(crate) fn deployment(
         &self,
         state: &State,
@@ -84,10 +88,14 @@ impl Edits {
             let workload = state.workload(name);
             let (old, next) = (workload.map(|it| &*it.current), next.as_ref());
             let kind = match (old, next) {
-                _ if next.or(old).is_none_or(|it| it.spec.job().is_some()) => continue,
+                _ if next.or(old).is_none_or(|it| !it.spec.is_deployed()) => continue,
                 (_, None) => ActionKind::Stop,
                 (None, Some(_)) => ActionKind::Start,
-                (Some(old), Some(next)) if old.config == next.config => ActionKind::Scale,
+                (Some(old), Some(next))
+                    if old.config == next.config && next.spec.job().is_none() =>
+                {
+                    ActionKind::Scale
+                }
                 (Some(_), Some(_)) => ActionKind::Restart,
             };
             let action = Action {

@@ -6,6 +6,7 @@
 mod definition;
 mod edits;
 mod networks;
+mod on_deploy;
 mod parents;
 mod publishing;
 mod service_ports;
@@ -46,6 +47,7 @@ impl Admission<'_> {
         for change in changes {
             self.add_change(change, &mut edits)?;
         }
+        on_deploy::add_awaited_jobs(self.store, &mut edits);
         edits.needs_deployment |= !edits.groups.is_empty();
         self.check_limits(&edits)?;
         parents::hand_down_triggers(self.store, &mut edits);
@@ -92,12 +94,14 @@ impl Admission<'_> {
         }
         let workload = self.store.workload(&name);
         let (old, new) = (workload.map(|it| &*it.current), next.as_ref());
-        edits.needs_deployment |= new.or(old).is_some_and(|it| it.spec.service().is_some());
+        edits.needs_deployment |= new.into_iter().chain(old).any(|it| it.spec.is_deployed());
         let both = old.zip(new);
         let is_same =
             both.is_some_and(|(old, new)| old.spec == new.spec && old.config == new.config);
         // Deploying a version again that has failed is a new attempt, for which others wait.
-        if !is_same || workload.is_some_and(has_failed) {
+        let is_rollback = edits.rolled_back.contains(&name);
+        let is_repeated = |it| has_failed(it) || on_deploy::needs_new_version(it, is_rollback);
+        if !is_same || workload.is_some_and(is_repeated) {
             edits.workloads.insert(name, next);
         }
         Ok(())
@@ -126,7 +130,7 @@ pub(crate) fn invalid(name: &Name, path: &str, message: impl Into<String>) -> Re
     }
 }
 
-/// Returns whether the deployment of a service has ended before its rollout.
+/// Returns whether the deployment of a workload has ended before its rollout.
 fn has_failed(workload: &Workload) -> bool {
     workload.deployment.is_none() && workload.stage != Stage::Done
 }

@@ -33,7 +33,7 @@ fn inherited_trigger(store: &Store, child: &Workload, removed: &BTreeSet<Name>) 
             _ if !seen.insert(parent.clone()) => {}
             Some((Trigger::Parents(more), _)) => open.extend(more.iter().cloned()),
             Some((Trigger::Schedule(it), runs)) => fallback = Trigger::Schedule(runs.rest_of(it)),
-            Some((Trigger::Manual, _)) => {}
+            Some((Trigger::Manual | Trigger::Deploy(_), _)) => {}
             None => kept.push(parent),
         }
     }

@@ -154,7 +154,7 @@ impl Admission<'_> {
     fn job_between(&self, edits: &Edits, user: &Name, used: &Name) -> Option<Name> {
         let uses_it = |spec: &Spec| spec.uses().any(|it| it == used);
         let spec = edits.spec(self.store, user).filter(|it| !uses_it(it))?;
-        let mut jobs = spec.service()?.jobs.iter();
+        let mut jobs = spec.jobs_before().iter();
         jobs.find(|job| edits.spec(self.store, job).is_some_and(uses_it))
             .cloned()
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{rollouts, stops};
+use super::{rollouts, runs, stops};
 use crate::event::Event;
 use crate::plan::StopReason;
 use crate::scheduler::Turn;
@@ -32,7 +32,12 @@ pub(crate) fn apply(store: &mut Store, mut edits: Edits, turn: &mut Turn<'_, '_>
         };
         revision.author.clone_from(&turn.author);
         let (revision, gates) = (Arc::new(revision), edits.gates.remove(&name));
-        store.define(redefined(store, &name, &revision, gates, turn.now));
+        let runs = revision.spec.runs_on_deploy() && !edits.rolled_back.contains(&name);
+        if (store.workload(&name)).is_some_and(|old| ends_runs(old, &revision, runs)) {
+            // This can't fail, since the workload is a job.
+            let _ = runs::kill_all(store, &name, turn);
+        }
+        store.define(redefined(store, &name, &revision, gates, runs, turn.now));
         turn.publish(Event::Defined(name, revision));
     }
     for name in names {
@@ -40,13 +45,24 @@ pub(crate) fn apply(store: &mut Store, mut edits: Edits, turn: &mut Turn<'_, '_>
     }
 }
 
+/// Returns whether a job's runs end with its version: they would hold up the run of a new definition, or the version that
+/// they are to prove is taken back.
+fn ends_runs(old: &Workload, next: &Revision, next_runs: bool) -> bool {
+    if next_runs {
+        *old.spec() != next.spec
+    } else {
+        old.gates.run.is_some()
+    }
+}
+
 /// Returns a workload with `next` as its current version. A service's version begins by waiting, with new `gates` if
-/// there are any.
+/// there are any. So does that of a job which `runs` in this deployment.
 fn redefined(
     state: &State,
     name: &Name,
     next: &Arc<Revision>,
     gates: Option<Gates>,
+    runs: bool,
     now: Timestamp,
 ) -> Workload {
     let old = state.workloads.get(name).map(Arc::as_ref);
@@ -58,25 +74,38 @@ fn redefined(
         let former = state.workload(name).and_then(|it| it.spec().job());
         workload.runs.redefine(former, job, now);
     }
+    let has_failed = workload.has_failed(&workload.current);
     cancel_unfinished(&mut workload);
     let kept_count = scaled_count(&workload, next)
         .or(workload.canary().map(|_| workload.count()))
         .or(workload.gates.kept_count);
     // A return to the configuration that serves has nothing to wait for. Any other change continues an earlier wait.
-    let is_undone = serving.is_some_and(|it| it.config == next.config);
+    let is_undone = !runs && serving.is_some_and(|it| it.config == next.config);
     if let Some(gates) = is_undone.then(Gates::default).or(gates) {
         workload.gates = gates;
     }
     workload.gates.kept_count = kept_count;
     workload.stage = match (&next.spec.kind, workload.stage) {
-        (Kind::Job(_), _) => Stage::Done,
+        (Kind::Job(_), _) if !runs => {
+            workload.gates = Gates::default();
+            Stage::Done
+        }
+        (Kind::Job(_), former) => Stage::Waiting {
+            before: Some(next.version),
+            since: match former {
+                Stage::Waiting { since, .. } if !has_failed => since,
+                _ => since,
+            },
+        },
         (_, waiting @ Stage::Waiting { .. }) if !is_undone => waiting,
         _ => Stage::Waiting { before, since },
     };
     workload.revisions.insert(next.version, Arc::clone(next));
     workload.current = Arc::clone(next);
     (workload.is_removed, workload.delay) = (false, None);
-    workload.rollout_failures = 0;
+    (workload.rollout_failures, workload.has_started) = (0, false);
+    // A revert to the version that has served must not run its finished instances again.
+    workload.keep_finished(&[next.config, serving.unwrap_or(next).config]);
     drop_oldest_versions(&mut workload, before);
     workload
 }
@@ -102,6 +131,7 @@ fn remove(store: &mut Store, name: &Name, destroys_volumes: bool, turn: &mut Tur
     workload.stage = Stage::Started(turn.now);
     workload.gates = Gates::default();
     workload.runs.active.clear();
+    workload.finished.clear();
     let workload = workload.clone();
     for instance in workload.instances.values() {
         let wipes = destroys_volumes && !instance.volumes.is_empty();

@@ -8,7 +8,7 @@ use crate::request::{Accepted, Answer, Change, Refusal};
 use crate::scheduler::Turn;
 use crate::scheduler::admission::{Admission, Edits};
 use crate::scheduler::parts::{Ports, Settings, Store};
-use crate::state::{Action, Deployment, Outcome, Stage};
+use crate::state::{Action, Deployment, Outcome, Stage, Workload};
 use crate::{DeploymentId, Name};
 
 /// The handler of changes that need admission: those of users, and automatic reverts.
@@ -32,6 +32,7 @@ impl Deployer<'_> {
         let edits = admission.check(changes, turn.now)?;
         admission.check_networks(&edits)?;
         admission.check_publishing(&edits)?;
+        admission.check_job_order(&edits)?;
         let locks = edits.locks(self.store);
         if !force && !locks.is_empty() {
             return Err(Refusal::Locked(locks));
@@ -67,7 +68,10 @@ impl Deployer<'_> {
         let service = |action: &Action| self.store.workload(&action.name);
         let mut services = deployment.actions().filter_map(service);
         // A version whose jobs have not succeeded must not start, so it is always reverted.
-        if should_revert || services.any(|it| !it.gates.jobs.is_empty()) {
+        let awaits_run = |it: &Workload| {
+            !it.gates.jobs.is_empty() || (it.spec().runs_on_deploy() && it.stage != Stage::Done)
+        };
+        if should_revert || services.any(awaits_run) {
             let changes = deployment.actions().map(undo).collect();
             let (edits, revert) = self.check_revert(id, changes, turn)?;
             end(self.store, id, Outcome::Cancelled, turn);

@@ -11,8 +11,10 @@ use crate::plan::{STABLE_UPTIME, delay_after_end};
 use crate::scheduler::Turn;
 use crate::scheduler::parts::{Failures, Store};
 use crate::scheduler::update::{LaunchStage, TerminalUpdate};
-use crate::spec::Job;
-use crate::state::{Failure, FinishedRun, Goal, Instance, Phase, RunResult, Runs, Workload};
+use crate::spec::{Job, Restart};
+use crate::state::{
+    Failure, FinishedInstance, FinishedRun, Goal, Instance, Phase, RunResult, Runs, Workload,
+};
 
 /// Time after which a run is launched again that has met a full disk.
 const FULL_DISK_DELAY: Duration = Duration::from_secs(5);
@@ -89,6 +91,7 @@ impl<'a> TaskEnd<'a> {
             message,
             stage: LaunchStage::MayHaveRun,
             is_interruption: true,
+            is_own_exit: false,
         };
         Self::new(workload, instance, update)
     }
@@ -97,7 +100,7 @@ impl<'a> TaskEnd<'a> {
     /// has tasks elsewhere.
     pub(crate) fn judge_agent(&mut self, failures: &mut Failures, now: Timestamp) {
         let (name, own) = (&self.workload.name, self.instance);
-        if self.is_successful_run() || uptime(own, now) >= STABLE_UPTIME {
+        if self.is_success() || uptime(own, now) >= STABLE_UPTIME {
             failures.clear(name, own);
         } else if !matches!(self.cause, EndCause::Stopped | EndCause::Lost)
             && self.update.stage != LaunchStage::NotForwarded
@@ -119,7 +122,7 @@ impl<'a> TaskEnd<'a> {
         let Some(workload) = store.edit(name) else {
             return;
         };
-        if !self.is_successful_run() && self.cause != EndCause::Stopped {
+        if !self.is_success() && self.cause != EndCause::Stopped {
             workload.last_failure = Some(Failure {
                 task_id: instance.task_id.clone(),
                 agent_id: instance.agent.id.clone(),
@@ -161,6 +164,9 @@ impl<'a> TaskEnd<'a> {
         if let EndCause::Stopped | EndCause::NotLaunched = self.cause {
             return;
         }
+        if self.is_success() {
+            return self.record_finished(service);
+        }
         service.restarts += 1;
         if self.cause == EndCause::Lost {
             return;
@@ -176,6 +182,20 @@ impl<'a> TaskEnd<'a> {
         if is_new && !self.is_agents_fault && self.cause != EndCause::DiskFull {
             service.rollout_failures = service.rollout_failures.saturating_add(1);
         }
+    }
+
+    fn record_finished(&self, service: &mut Workload) {
+        let instance = self.instance;
+        let finished = FinishedInstance {
+            task_id: instance.task_id.clone(),
+            host: instance.agent.host.clone(),
+            version: instance.version,
+            config: instance.config,
+            staged: instance.staged,
+        };
+        service.finished.insert(instance.id.clone(), finished);
+        // Its earlier failures are no crash loop any more.
+        service.delay = None;
     }
 
     /// Records the end of an attempt. Returns its run if that has ended too.
@@ -201,8 +221,18 @@ impl<'a> TaskEnd<'a> {
         }
     }
 
-    fn is_successful_run(&self) -> bool {
-        self.cause == EndCause::Finished && self.instance.run.is_some()
+    /// Returns whether a job's attempt has succeeded, or an instance with `restart: on-failure` has done its work.
+    fn is_success(&self) -> bool {
+        let service = self.workload.serving_spec().service();
+        let own = self
+            .workload
+            .canary()
+            .filter(|it| it.config == self.instance.config);
+        let service = own.and_then(|it| it.spec.service()).or(service);
+        let has_done_its_work = self.update.is_own_exit
+            && self.instance.phase != Phase::Killing
+            && service.is_some_and(|it| it.restart == Restart::OnFailure);
+        self.cause == EndCause::Finished && (self.instance.run.is_some() || has_done_its_work)
     }
 }
 

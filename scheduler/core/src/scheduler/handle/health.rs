@@ -11,7 +11,7 @@ use crate::event::Event;
 use crate::scheduler::Turn;
 use crate::scheduler::parts::{Session, Store};
 use crate::scheduler::update::Update;
-use crate::spec::{Checker, HealthCheck, Service, Spec};
+use crate::spec::{HealthCheck, Service, Spec};
 use crate::state::{Instance, Phase};
 
 pub(crate) struct CheckResult {
@@ -56,20 +56,22 @@ pub(super) fn record(
     let (spec, index, now) = (workload.spec_of(&old), result.index, turn.now);
     let (check, mut new) = (spec.health_checks().get(index)?, Arc::clone(&old));
     let health = Arc::make_mut(&mut new).health.get_mut(index)?;
-    // For Marathon's checks on the agent, the executor applies the grace period and the limit.
-    let is_judged_here = check.checker != Checker::Agent || !runs_on_agent(spec, index);
+    let is_judged_here = !check.has_grace_on_agent() || !runs_on_agent(spec, index);
     let is_excused = is_judged_here && is_in_grace(check, &old, index, now);
     let counts_as_failure = result.failure.is_some() && !is_excused;
     if counts_as_failure {
         // Results that have waited during an outage arrive together, and a success may be among them. So a burst of
-        // failures counts as one.
+        // failures counts as one toward a kill.
         let is_recent = |last| now.since(last) < check.interval / 2;
         let is_catching_up =
             runs_on_agent(spec, index) && session.first_reports_due().is_none_or(|it| now < it);
-        let is_burst =
-            health.failures > 0 && (is_catching_up || health.last_failure.is_some_and(is_recent));
-        health.alive = Some(false);
+        let is_burst = check.unhealthy_after.is_none()
+            && health.failures > 0
+            && (is_catching_up || health.last_failure.is_some_and(is_recent));
         health.failures = (health.failures).saturating_add(u32::from(result.is_new && !is_burst));
+        if health.failures >= check.unhealthy_after.unwrap_or(0) {
+            health.alive = Some(false);
+        }
     }
     if result.failure.is_none() {
         (health.alive, health.failures, health.last_success) = (Some(true), 0, Some(now));

@@ -8,10 +8,10 @@ use crate::plan::{Plan, Progress, StopReason};
 use crate::scheduler::parts::{PlanQueue, Session, Store};
 use crate::scheduler::situation::fit::Fit;
 use crate::scheduler::{Timer, Turn};
-use crate::state::{Waiting, Workload};
+use crate::state::{Stage, Waiting, Workload};
 use crate::{Name, Timestamp};
 
-/// Stops and gives up the instances that a plan names, and records its spares and a completed rollout.
+/// Stops and gives up the instances that a plan names, and records its spares and the progress of its rollout.
 pub(crate) fn carry_out(
     store: &mut Store,
     workload: &Workload,
@@ -34,6 +34,20 @@ pub(crate) fn carry_out(
         && let Some(workload) = store.edit(name)
     {
         workload.spares.clone_from(spares);
+    }
+    if !plan.forget_finished.is_empty()
+        && let Some(workload) = store.edit(name)
+    {
+        for id in &plan.forget_finished {
+            workload.finished.remove(id);
+        }
+    }
+    if plan.has_started
+        && !workload.has_started
+        && matches!(workload.stage, Stage::Started(_))
+        && let Some(workload) = store.edit(name)
+    {
+        workload.has_started = true;
     }
     if plan.progress == Progress::Done
         && workload.stage.is_rolling_out()

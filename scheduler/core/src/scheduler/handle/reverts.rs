@@ -168,10 +168,10 @@ fn waiting_for(
 }
 
 /// Returns the change that reverts a failed version. One that has not started is reverted even without `auto_revert`.
-/// A service that never had a good version stays, so that its failure can be inspected.
+/// A service that never had a good version stays, so that its failure can be inspected. So does a job, which serves nothing.
 fn revert_change(store: &Store, deployment: &Deployment, action: &Action) -> Option<Change> {
     let (name, workload) = (action.name.clone(), store.workload(&action.name)?);
-    let may_revert = deployment.reverts.is_none() && workload.spec().service()?.rollout.auto_revert;
+    let may_revert = workload.spec().service()?.rollout.auto_revert && deployment.reverts.is_none();
     match (workload.stage, workload.stable.filter(|_| may_revert)) {
         // A later request may have set the count.
         (Stage::Waiting { before, since }, _)

@@ -1,40 +1,62 @@
 //! The stages of a service's new version. It waits for its dependencies and then for its jobs, runs as canaries until a
 //! user promotes it, is rolled out, and is done.
+//!
+//! A job that runs on deployment has the same stages. Its rollout is one run.
 
-use crate::plan::Wait;
-use crate::plan::runs::MAX_ACTIVE_RUNS;
+use std::sync::Arc;
+
+use crate::plan::runs::{MAX_ACTIVE_RUNS, progress_of_run};
+use crate::plan::{Progress, Wait};
 use crate::request::{Accepted, Answer, Refusal};
 use crate::scheduler::admission::Edits;
 use crate::scheduler::parts::Store;
-use crate::state::{Gates, Outcome, RunResult, Stage, Workload};
-use crate::{Name, Timestamp, shell_word};
+use crate::state::{Gates, Outcome, Stage, Workload};
+use crate::{Name, Timestamp};
 
-/// Begins the rollout of a service that waits, or returns why it can't begin.
+/// Begins the rollout of a workload that waits, or returns why it can't begin.
 pub(crate) fn start_unless_waiting(store: &mut Store, name: &Name, now: Timestamp) -> Option<Wait> {
-    let Stage::Waiting { since, .. } = store.workloads.get(name)?.stage else {
+    let workload = store.workloads.get(name)?;
+    let Stage::Waiting { since, .. } = workload.stage else {
         return None;
     };
+    let current = Arc::clone(&workload.current);
+    // Only a deployment starts a job's run. It is recorded after its changes, and a failed job has none any more.
+    if current.spec.runs_on_deploy() && workload.deployment.is_none() {
+        return None;
+    }
     // Another service may have started the runs, and their results are not kept for ever.
     if let Some(failed @ Wait::Failed(_)) = review_runs(store, name) {
         return Some(failed);
     }
     for dependency in Edits::default().dependencies(store, name) {
-        if let Some(other) = store.unfinished_within(&dependency, name, since) {
+        let until_started = current.spec.waits_until_started(&dependency);
+        if let Some(other) = store.unfinished_within(&dependency, name, since, until_started) {
             return Some(Wait::For(other));
         }
     }
     let workload = store.workloads.get(name).cloned()?;
-    let wait = start_jobs(store, &workload, now);
-    if wait.is_none() {
-        end_wait(store.edit(name)?, now);
+    if let Some(wait) = start_jobs(store, &workload, now) {
+        return Some(wait);
     }
-    wait
+    if !current.spec.runs_on_deploy() {
+        end_wait(store.edit(name)?, now);
+    } else if workload.runs.active.len() < MAX_ACTIVE_RUNS {
+        let job = store.edit(name)?;
+        let number = job.runs.add(now, None);
+        await_run(job, number, now);
+    } else {
+        return Some(Wait::Failed("it has too many unfinished runs".to_owned()));
+    }
+    None
 }
 
 /// Makes a run due for each job that a service waits for. The services of a deployment share these runs.
 fn start_jobs(store: &mut Store, workload: &Workload, now: Timestamp) -> Option<Wait> {
     let deployment = store.deployment_of(workload);
     for (job, _) in workload.gates.jobs.iter().filter(|(_, run)| run.is_none()) {
+        if (store.workload(job)).is_some_and(|it| it.spec().runs_on_deploy()) {
+            continue;
+        }
         // The deployment is recorded after its changes, and the next plan then starts the runs.
         let Some(deployment) = &deployment else {
             return Some(Wait::For(job.clone()));
@@ -60,30 +82,40 @@ fn start_jobs(store: &mut Store, workload: &Workload, now: Timestamp) -> Option<
 pub(crate) fn review_runs(store: &mut Store, name: &Name) -> Option<Wait> {
     let mut wait = None;
     for (job, number) in store.workloads.get(name)?.gates.jobs.clone() {
-        let Some(number) = number else {
-            continue;
+        let progress = match (store.workload(&job), number) {
+            (Some(job), Some(number)) => progress_of_run(job, number),
+            (Some(job), None) if job.spec().runs_on_deploy() => progress_of_version(job),
+            (None, Some(_)) => Progress::Failed("was killed or removed".to_owned()),
+            (_, None) => continue,
         };
-        let runs = store.workload(&job).map(|it| &it.runs);
-        if runs.is_some_and(|it| it.active.iter().any(|run| run.number == number)) {
-            wait = Some(Wait::For(job));
-            continue;
+        match progress {
+            Progress::Ongoing => wait = Some(Wait::For(job)),
+            Progress::Done => _ = store.edit(name)?.gates.jobs.remove(&job),
+            Progress::Failed(reason) => {
+                return Some(Wait::Failed(format!("the job {job} {reason}")));
+            }
         }
-        let ended = runs.and_then(|it| it.history.iter().rfind(|run| run.number == number));
-        let failure = match ended.map(|run| &run.result) {
-            Some(RunResult::Succeeded) => {
-                store.edit(name)?.gates.jobs.remove(&job);
-                continue;
-            }
-            Some(RunResult::Failed(reason)) => {
-                let run = format!("{job}@{number}");
-                let run = shell_word(&run);
-                format!("has failed: {reason}. `mesos logs {run}` shows its output")
-            }
-            _ => "was killed or removed".to_owned(),
-        };
-        return Some(Wait::Failed(format!("the job {job} {failure}")));
     }
     wait
+}
+
+/// Returns the state of the current version of a job that runs on deployment.
+fn progress_of_version(job: &Workload) -> Progress {
+    match job.outcomes.get(&job.current.version) {
+        Some(Outcome::Succeeded) => Progress::Done,
+        Some(Outcome::Failed { .. }) => Progress::Failed("has failed".to_owned()),
+        None if job.stage != Stage::Done => Progress::Ongoing,
+        None | Some(Outcome::Cancelled) => Progress::Failed("was taken back".to_owned()),
+    }
+}
+
+/// Lets a run decide the outcome of the current version of a job that runs on deployment.
+pub(super) fn await_run(job: &mut Workload, number: u64, now: Timestamp) {
+    job.stage = Stage::Started(now);
+    job.gates = Gates {
+        run: Some(number),
+        ..Gates::default()
+    };
 }
 
 /// Ends the wait of a service, and begins its canaries or its rollout.
@@ -135,7 +167,9 @@ pub(crate) fn complete_stage(workload: &mut Workload) {
         *is_proven = true;
         return;
     }
-    workload.stage = Stage::Done;
+    (workload.stage, workload.has_started) = (Stage::Done, false);
+    workload.gates.run = None;
+    workload.keep_finished(&[workload.current.config]);
     if workload.is_removed {
         workload.stable = None;
         return;

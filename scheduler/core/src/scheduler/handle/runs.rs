@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{secrets, stops};
+use super::{rollouts, secrets, stops};
 use crate::event::Event;
 use crate::plan::StopReason;
 use crate::plan::runs::MAX_ACTIVE_RUNS;
@@ -10,7 +10,7 @@ use crate::request::{Accepted, Answer, Refusal};
 use crate::scheduler::Turn;
 use crate::scheduler::admission::invalid;
 use crate::scheduler::parts::Store;
-use crate::state::{FinishedRun, RunResult, Runs};
+use crate::state::{FinishedRun, RunResult, Runs, Stage};
 use crate::{Name, Timestamp};
 
 /// Makes a run due if its time has come or its parents have finished.
@@ -39,10 +39,18 @@ pub(crate) fn trigger(
     secrets::check_size(name, "arguments", arguments.as_ref().map_or(0, String::len))?;
     check_variables(name, &env)?;
     let mut accepted = Accepted::new(store.version, None);
+    let arguments = arguments.filter(|it| !it.is_empty());
+    let is_plain = arguments.is_none() && env.is_empty();
     let runs = with_room(store, name)?;
-    accepted.run = Some(runs.add(now, arguments.filter(|it| !it.is_empty())));
+    let number = runs.add(now, arguments);
+    accepted.run = Some(number);
     if let Some(run) = runs.active.last_mut() {
         run.env = env;
+    }
+    // A success makes up for the run of a deployment that has failed.
+    let job = store.edit_job(name)?;
+    if is_plain && job.deployment.is_none() && job.stage != Stage::Done {
+        rollouts::await_run(job, number, now);
     }
     Ok(accepted)
 }

@@ -11,7 +11,7 @@ use crate::event::Event;
 use crate::scheduler::parts::{Agents, Failures, Session, Store, Volumes};
 use crate::scheduler::update::{LaunchStage, Update};
 use crate::scheduler::{Effect, TaskRef, Turn};
-use crate::spec::Service;
+use crate::spec::{Restart, Service};
 use crate::state::{Goal, Instance, Phase};
 
 /// Time after an outage in which an agent repeats the updates that were not acknowledged.
@@ -45,6 +45,12 @@ pub(crate) fn received(
             .resumed()
             .is_some_and(|it| turn.now < it + RESEND_TIME);
     if workload.spec().resumes() && update.hides_cause() && may_be_resent {
+        return;
+    }
+    // The same holds for an instance that may have finished. Without that update it is replaced.
+    let may_finish =
+        (workload.spec_of(&old).service()).is_some_and(|it| it.restart == Restart::OnFailure);
+    if may_finish && update.hides_own_exit() && may_be_resent {
         return;
     }
     // A launch that got lost around an outage may never have left the scheduler. It says nothing about its agent.

@@ -304,7 +304,12 @@ impl Store {
 /// Returns the fields of a workload that others may wait for.
 fn progress(workload: &Workload) -> impl PartialEq {
     let runs = (workload.runs.total, workload.runs.active.len());
-    (workload.stage, &workload.deployment, runs)
+    (
+        workload.stage,
+        workload.has_started,
+        &workload.deployment,
+        runs,
+    )
 }
 
 fn unknown(name: &Name) -> Refusal {

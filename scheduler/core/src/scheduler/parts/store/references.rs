@@ -21,9 +21,9 @@ pub(super) struct References {
     service_ports: BTreeMap<u16, Name>,
     /// The services with one instance on each agent.
     per_agent: BTreeSet<Name>,
-    /// The latest result of [`Store::unfinished_within`] for each group and version, where the next search begins.
+    /// The latest result of [`Store::unfinished_within`] for each question, where the next search begins.
     /// Many services may wait for the same large group.
-    searches: BTreeMap<(Name, Version), Option<Name>>,
+    searches: BTreeMap<(Name, Version, bool), Option<Name>>,
 }
 
 impl References {
@@ -79,20 +79,26 @@ impl Store {
     }
 
     /// Returns a service in `group`, other than `own`, that has changed at or after `since` and is not rolled out yet.
+    /// With `until_started`, one whose new instances run doesn't count.
     pub(crate) fn unfinished_within(
         &mut self,
         group: &Name,
         own: &Name,
         since: Version,
+        until_started: bool,
     ) -> Option<Name> {
         let searches = &mut self.references.searches;
         // A member of the group leaves itself out, so its result is of no use to others.
-        let key = (!own.is_within(group)).then(|| (group.clone(), since));
+        let key = (!own.is_within(group)).then(|| (group.clone(), since, until_started));
         let first = match key.as_ref().and_then(|key| searches.get(key)) {
             Some(found) => found.as_ref()?,
             None => group,
         };
-        let is_unfinished = |it: &Workload| it.stage != Stage::Done && it.current.version >= since;
+        let is_unfinished = |it: &Workload| {
+            it.stage != Stage::Done
+                && it.current.version >= since
+                && !(until_started && it.has_started)
+        };
         let found = within(&self.state.workloads, group, first)
             .find(|(name, it)| *name != own && !it.is_removed && is_unfinished(it))
             .map(|(name, _)| name.clone());
