@@ -6,6 +6,7 @@ mod hints;
 mod image_settings;
 mod jobs;
 mod networks;
+mod order;
 mod pods;
 mod schema;
 mod warnings;

@@ -12,7 +12,7 @@ use messages::v1::{
     TaskState, TaskStatus, Url, task_status::Reason, value,
 };
 use model::claims::Claims;
-use model::{Resources, Role};
+use model::{Resources, Role, own_exit};
 use runtime_core::{Env, Time};
 use scheduler_core::proxy::{ProxyConfig, Routing};
 use scheduler_core::records::{self, Records};
@@ -293,7 +293,15 @@ impl Cluster {
             {
                 *self.free.get_mut(&task.agent_id.value).unwrap() += resources(&executor.resources);
             }
-            self.report(id, state);
+            // Only `work` finishes by itself. Any other task that does so has got a signal.
+            let is_own = state == TaskState::TaskFinished
+                && own_exit::is_marked(task.labels.as_ref())
+                && command(&task) == "work";
+            self.send(id, state, |it| {
+                if is_own {
+                    own_exit::mark(&mut it.labels);
+                }
+            });
         }
     }
 

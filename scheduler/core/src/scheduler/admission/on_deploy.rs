@@ -36,11 +36,8 @@ pub(super) fn add_awaited_jobs(state: &State, edits: &mut Edits) {
         }
     }
     while let Some(name) = open.pop() {
-        // A run that another deployment has made due counts for this one, too.
-        let is_running = |it: &Workload| it.deployment.is_some() && it.gates.run.is_some();
         if let Some(job) = state.workload(&name)
             && job.spec().runs_on_deploy()
-            && !is_running(job)
             && !edits.workloads.contains_key(&name)
         {
             let next = Revision::new(edits.version, job.current.config, job.spec().clone());
