@@ -10,9 +10,9 @@ use client::http_client::ContentType;
 use containerizer::fake::FakeContainerizer;
 use messages::v1::task_status::Reason;
 use messages::v1::{self, HealthCheck, KillPolicy, TaskGroupInfo, TaskInfo, TaskState, TaskStatus};
-use model::Resources;
 use model::ids::{ContainerId, FrameworkId, TaskId};
 use model::task_state::TaskStateExt as _;
+use model::{Resources, own_exit};
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use runtime::{Actor, Context, Declaration, Node, Placement};
@@ -21,6 +21,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::task::{AbortHandle, spawn_local};
 
 use super::facts::{self, Fact};
+use super::plan::Part;
 use super::site::Site;
 use super::workloads::{Checks, Flaw, Program, Workload};
 use super::{proxy, rivals};
@@ -56,6 +57,7 @@ pub fn start(agent: usize, launch: Launch, node: &Node, site: Site, observer: Ob
         server: None,
         is_healthy: None,
         failures: 0,
+        vouches_for_exit: false,
     };
     node.spawn(container.to_string().as_str(), executor, Placement::Here)
         .expect("container ids are unique");
@@ -82,6 +84,8 @@ struct Executor {
     is_healthy: Option<bool>,
     /// Number of consecutive failed checks that count.
     failures: u32,
+    /// Whether the task's exit with 0 is its own, and the scheduler has asked to be told so.
+    vouches_for_exit: bool,
 }
 
 /// A task that can be checked.
@@ -140,13 +144,16 @@ impl Executor {
     }
 
     fn send(&mut self, task: usize, reason: Option<Reason>, context: &mut Context<'_, Self>) {
-        let status = TaskStatus {
+        let mut status = TaskStatus {
             task_id: self.tasks[task].clone(),
             state: self.state.into(),
             healthy: self.is_healthy.filter(|_| task == 0),
             reason: reason.map(Into::into),
             ..TaskStatus::default()
         };
+        if self.vouches_for_exit && self.state == TaskState::TaskFinished {
+            own_exit::mark(&mut status.labels);
+        }
         let sent = self.driver.update(status, context);
         sent.expect("tasks say only little");
     }
@@ -226,7 +233,17 @@ impl Executor {
                 );
                 Self::say_after(takes, TaskState::TaskFinished, context);
             }
-            Workload::Service(service) => self.serve(task, program, service.checks, context),
+            Workload::Service(service) => {
+                let (plan, now) = (&self.site.plan, self.observer.now());
+                if let Some(time) =
+                    plan.exits_after(program.workload, program.flaw, now, &mut self.rng)
+                {
+                    self.vouches_for_exit = plan.part(program.workload) == Some(Part::Setup)
+                        && own_exit::is_marked(task.labels.as_ref());
+                    Self::say_after(time, TaskState::TaskFinished, context);
+                }
+                self.serve(task, program, service.checks, context);
+            }
         }
     }
 

@@ -11,6 +11,7 @@ mod host;
 mod moving;
 mod networks;
 mod operator;
+mod order;
 mod plan;
 mod proxy;
 mod resuming;

@@ -20,7 +20,7 @@ use tokio::time::sleep;
 
 use super::facts::{Change, Fact};
 use super::host::PORT;
-use super::plan::Action;
+use super::plan::{Action, Part};
 use super::rules::Report;
 use super::site::Site;
 use super::store::Disk;
@@ -323,8 +323,10 @@ impl Operator {
         let changes = all
             .iter()
             .map(|it| (it.program.workload, Change::Define(*it, awaited(it))));
+        let definition =
+            |it: &Settings| plan.add_keys_of_part(it.program.workload, workload(it).definition(it));
         let mut deploy = request("POST", "/v1/workloads?force=true".to_owned());
-        deploy.body = all.iter().map(|it| workload(it).definition(it)).collect();
+        deploy.body = all.iter().map(definition).collect();
         match self.ask(action, changes.collect(), deploy).await {
             Ok(()) => {
                 for settings in all {
@@ -556,9 +558,12 @@ impl Operator {
         let awaits = |other| summary.contains(&format!("waiting for {}", workloads::name(other)));
         let mut awaited = service.after.into_iter().chain(service.job);
         let is_held = !is_deploying && awaited.any(|it| is_undone || awaits(it));
+        let stays_sick = plan.part(workload) == Some(Part::Database)
+            && summary.contains("unhealthy")
+            && !is_deploying;
         // The short form reverts by itself.
-        if is_held || (is_flawed && !(is_deploying && service.form == Form::Short)) {
-            let all = [workload].into_iter().chain(service.job);
+        if is_held || stays_sick || (is_flawed && !(is_deploying && service.form == Form::Short)) {
+            let all = [workload].into_iter().chain(plan.jobs_before(workload));
             let all =
                 Vec::from_iter(all.map(|it| self.next_settings(it, Flaw::None, wanted.count)));
             self.restore_used(service).await;

@@ -3,6 +3,7 @@
 mod late_work;
 mod moving;
 mod networks;
+mod order;
 mod resuming;
 mod sharing;
 
@@ -14,6 +15,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use zookeeper::model::Settings;
 
 pub use self::moving::MoveEnd;
+pub use self::order::Part;
 use super::rivals::Rival;
 use super::workloads::{Checks, Flaw, Form, Job, Layout, Publish, Service, Trigger, Workload};
 use crate::faults::{self, Cut, Fault, Kind, LEADER, LEADING_SCHEDULER};
@@ -50,6 +52,8 @@ pub struct Plan {
     pub team: Option<usize>,
     /// The other frameworks.
     pub rivals: Vec<Rival>,
+    /// The number of the first workload that is a [`Part`].
+    pub application: Option<usize>,
 }
 
 /// Something that the operator does. Workloads and agents are identified by their numbers.
@@ -122,6 +126,7 @@ impl Plan {
             lasting: None,
             team: None,
             rivals: Vec::new(),
+            application: None,
             cluster,
         };
         plan.add_actions(rng);

@@ -12,7 +12,7 @@ use model::ids::{AgentId, TaskId};
 use model::task_state::TaskStateExt as _;
 
 use super::facts::{Address, Change, Fact, Launch};
-use super::plan::Plan;
+use super::plan::{Part, Plan};
 use super::workloads::{Flaw, Layout, Program, Service};
 use crate::cases::Cases;
 use crate::events::Event;
@@ -423,7 +423,10 @@ impl Truth {
         };
         let is_flawed = |it: &Wish| it.program().is_some_and(|it| it.flaw != Flaw::None);
         let takes_back = |it: &Wish| it.count.is_none() || it.change == Change::Rollback;
-        let mut attempts = service.job.into_iter().flat_map(|it| self.tasks_of(it));
+        let mut attempts = self
+            .plan
+            .jobs_before(workload)
+            .flat_map(|it| self.tasks_of(it));
         self.wishes[workload].iter().any(is_flawed)
             || self.tasks_of(workload).any(|it| it.lost.is_some())
             || attempts.any(|it| it.is_cut_short || (it.ended.is_some() && !it.has_succeeded))
@@ -440,10 +443,17 @@ impl Truth {
             || self.agents.iter().any(|it| it.drained.is_some())
     }
 
-    /// Returns whether a service has exactly the wanted instances, and all serve its latest version.
+    /// Returns whether a service has exactly the wanted instances, and all serve its latest version, or have finished it.
     pub fn is_complete(&self, workload: usize) -> bool {
         let program = self.defined[workload];
         let running = || self.tasks_of(workload).filter(|it| it.runs());
+        if self.plan.part(workload) == Some(Part::Setup) {
+            let own = self
+                .tasks_of(workload)
+                .filter(|it| Some(it.launch.program) == program);
+            let finished = own.filter(|it| it.has_succeeded).count();
+            return running().count() == 0 && Some(finished) >= self.count(workload);
+        }
         running().count() == self.count(workload).unwrap_or(0)
             && running().all(|it| it.serves() && Some(it.launch.program) == program)
     }

@@ -102,6 +102,8 @@ pub enum Trigger {
     Periodic,
     /// At a time of the day that no simulation reaches, unless a clock steps.
     Daily,
+    /// By deployments.
+    Deploy,
 }
 
 /// The behavior of a task. It is the task's command.
@@ -364,6 +366,7 @@ impl Job {
         let repeat = |interval: &str| json!(format!("R/2026-01-01T03:00:00Z/{interval}"));
         match self.trigger {
             Trigger::Manual => {}
+            Trigger::Deploy => it["on_deploy"] = json!(true),
             Trigger::Periodic => it["schedule"] = repeat(&format!("PT{}S", PERIOD.as_secs())),
             Trigger::Daily => it["schedule"] = repeat("P1D"),
         }

@@ -9,6 +9,7 @@ use simulator::parts::EPOCH;
 use super::{Expectation, Report, Rule};
 use crate::events::Event;
 use crate::scheduler::facts::{Change, Fact, Launch, Run};
+use crate::scheduler::plan::Part;
 use crate::scheduler::truth::Truth;
 use crate::scheduler::workloads::{Job, Layout, Program, Trigger};
 
@@ -30,6 +31,8 @@ fn check_run(launch: &Launch, job: Job, truth: &Truth) -> Option<String> {
     // A schedule that began in the past may be due when its job is created.
     let removals = wishes.iter().filter(|it| it.count.is_none()).count();
     let (count, allowed) = match job.trigger {
+        // `order.rs` judges these runs.
+        Trigger::Deploy => return None,
         Trigger::Manual => (runs.len(), triggers),
         Trigger::Daily if !truth.has_clock_stepped => (runs.len(), triggers + removals + 1),
         _ => (
@@ -106,7 +109,11 @@ impl Rule for Changes {
             truth
                 .service(workload)
                 .filter(|it| it.layout != Layout::PerAgent)?;
-            let shown = status["availability"]["wanted"].as_u64()?;
+            // Finished instances are not wanted any more.
+            let has_finished = truth.plan.part(workload) == Some(Part::Setup);
+            let shown = status["availability"]["wanted"]
+                .as_u64()
+                .filter(|_| !has_finished)?;
             truth.judges("changes", &[]);
             (shown != count as u64)
                 .then(|| format!("w{workload} has the count {shown} instead of {count}"))

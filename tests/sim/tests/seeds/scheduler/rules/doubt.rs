@@ -110,8 +110,11 @@ impl Rule for Doubt {
         };
         let victim = &truth.tasks[task];
         let (workload, program) = (victim.workload(), victim.launch.program);
+        // A new definition also ends the run of a job that runs on deployment.
         let is_service = truth.service(workload).is_some();
-        if is_service && Some(program) != truth.defined[workload] {
+        if (is_service || truth.plan.part(workload).is_some())
+            && Some(program) != truth.defined[workload]
+        {
             truth.judges("doubt", &[]);
             return None;
         }

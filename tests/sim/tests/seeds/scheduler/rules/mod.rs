@@ -11,6 +11,7 @@ mod gates;
 mod moves;
 mod names;
 mod once;
+mod order;
 mod places;
 mod preemption;
 mod requests;
@@ -77,6 +78,9 @@ pub const CEILINGS_WITH_MOVES: [Ceiling; 1] = [("moves", 2.0)];
 /// The same for the rule of private networks.
 pub const CEILINGS_WITH_NETWORKS: [Ceiling; 1] = [("names", 5.0)];
 
+/// The same for the rule of applications whose parts start in order.
+pub const CEILINGS_WITH_ORDER: [Ceiling; 1] = [("order", 15.0)];
+
 /// A promise of the scheduler. Each method returns a description of how it is broken.
 trait Rule: Send {
     fn name(&self) -> &'static str;
@@ -135,6 +139,7 @@ pub struct Rules {
             + CEILINGS_WITH_RIVALS.len()
             + CEILINGS_WITH_RESUMING.len()
             + CEILINGS_WITH_MOVES.len()
+            + CEILINGS_WITH_ORDER.len()
             + CEILINGS_WITH_NETWORKS.len()],
     next_look: Duration,
 }
@@ -162,6 +167,7 @@ impl Rules {
                 Box::new(changes::Changes),
                 Box::new(versions::Versions::default()),
                 Box::new(gates::Gates::default()),
+                Box::new(order::Order::default()),
                 Box::new(waits::Waits),
                 Box::new(clocks::Clocks::default()),
                 Box::new(requests::Requests::default()),

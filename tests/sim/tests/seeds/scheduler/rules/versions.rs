@@ -9,6 +9,7 @@ use super::Rule;
 use super::doubt::is_groundless;
 use crate::events::Event;
 use crate::scheduler::facts::{Change, Fact, Launch};
+use crate::scheduler::plan::Part;
 use crate::scheduler::truth::{Task, Truth, Wish};
 use crate::scheduler::workloads::{Flaw, Program};
 
@@ -85,6 +86,10 @@ impl Versions {
 
     /// Returns why a service's program must not run yet.
     fn check_order(&self, launch: &Launch, truth: &Truth) -> Option<String> {
+        // `order.rs` judges a wait for a start.
+        if truth.plan.part(launch.program.workload) == Some(Part::Worker) {
+            return None;
+        }
         let wishes = &truth.wishes[launch.program.workload];
         let (awaited, wish) = wishes.iter().find_map(|wish| match &wish.change {
             Change::Define(settings, awaited) if settings.program == launch.program => {

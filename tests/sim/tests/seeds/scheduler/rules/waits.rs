@@ -41,8 +41,9 @@ fn check_service(
     let is_held = despite.is_some_and(|it| may_wait(service, it, truth));
     if !truth.judges("waits", &[(is_held, LASTING_TROUBLE)]) {
         // One instance on each agent means on each that is there.
-        let is_short =
-            service.layout != Layout::PerAgent && running().count() < truth.count(workload)?;
+        let is_short = service.layout != Layout::PerAgent
+            && running().count() < truth.count(workload)?
+            && !truth.is_complete(workload);
         let summary = status["summary"].as_str()?;
         let has_reason = REASONS.iter().any(|it| summary.contains(it));
         return (is_short && !has_reason).then(|| format!("no reason is given: {}", describe()));
