@@ -71,7 +71,7 @@ pub enum Outcome {
 
 impl Deployment {
     /// Iterates over the actions of all steps.
-    pub fn actions(&self) -> impl Iterator<Item = &Action> {
+    pub fn actions(&self) -> impl Iterator<Item = &Action> + Clone {
         self.steps.iter().flatten()
     }
 }

@@ -348,7 +348,7 @@ impl Workload {
     }
 
     /// Returns its [target](Self::target), or else its current version.
-    pub(crate) fn serving(&self) -> &Arc<Revision> {
+    pub fn serving(&self) -> &Arc<Revision> {
         self.target().unwrap_or(&self.current)
     }
 
