@@ -33,6 +33,8 @@ struct Entry {
 /// A layer. The methods `mode`, `owner` and `attribute` change the entry that was added last.
 #[derive(Clone, Default)]
 pub struct Layer {
+    /// A finished tar archive, which takes the place of the entries.
+    archive: Option<Vec<u8>>,
     entries: Vec<Entry>,
     packing: Packing,
 }
@@ -41,6 +43,15 @@ impl Layer {
     /// Creates an empty layer.
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// Creates a layer from a finished tar archive. It is not compressed, and takes no further entries.
+    pub fn from_archive(archive: Vec<u8>) -> Self {
+        Self {
+            archive: Some(archive),
+            entries: Vec::new(),
+            packing: Packing::Plain,
+        }
     }
 
     /// Creates a layer with all programs of the machine's static busybox in `/bin`, a `/tmp`, and the users `root`
@@ -190,6 +201,10 @@ impl Layer {
 
     /// Returns the tar archive.
     pub fn tar(&self) -> Vec<u8> {
+        if let Some(archive) = &self.archive {
+            assert!(self.entries.is_empty(), "the archive is finished");
+            return archive.clone();
+        }
         let mut builder = Builder::new(Vec::new());
         for mut entry in self.entries.iter().cloned() {
             if !entry.records.is_empty() {

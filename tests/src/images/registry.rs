@@ -1,6 +1,7 @@
-//! Debian's `docker-registry` on the loopback address.
+//! Debian's `docker-registry`, on the loopback address or on a machine.
 
 use std::fs;
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -9,7 +10,10 @@ use tempfile::TempDir;
 
 use super::{TestImage, digest, index};
 use crate::Part;
+use crate::machines::Machine;
 use crate::process::Process;
+
+const PROGRAM: &str = "docker-registry";
 
 /// The user of a registry with a password.
 pub const USER: &str = "alice";
@@ -45,14 +49,26 @@ impl Registry {
 
     /// Starts a protected registry.
     pub fn start_with(access: &Access) -> Option<Self> {
-        if !Part::Containers.has("docker-registry") {
-            return None;
-        }
+        let has_program = Part::Containers.has(PROGRAM);
+        has_program.then(|| Self::serve(Command::new(PROGRAM), Ipv4Addr::LOCALHOST, access))
+    }
+
+    /// Starts an open registry at a machine's address. It is cut off for good when that machine is turned off.
+    pub fn start_on(machine: &Machine) -> Self {
+        assert!(Part::Machines.has(PROGRAM));
+        Self::serve(
+            machine.in_network(PROGRAM),
+            machine.ip(),
+            &Access::default(),
+        )
+    }
+
+    fn serve(mut command: Command, ip: Ipv4Addr, access: &Access) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let mut config = json!({
             "version": 0.1,
             "storage": {"filesystem": {"rootdirectory": folder.path()}},
-            "http": {"addr": "127.0.0.1:0", "secret": "none"},
+            "http": {"addr": format!("{ip}:0"), "secret": "none"},
         });
         if let Some((certificate, key)) = &access.tls {
             config["http"]["tls"] = json!({"certificate": certificate, "key": key});
@@ -64,15 +80,15 @@ impl Registry {
         }
         let path = folder.path().join("config.yml");
         fs::write(&path, config.to_string()).unwrap();
-        let process = Process::start(Command::new("docker-registry").arg("serve").arg(path));
+        let process = Process::start(command.arg("serve").arg(path));
         let line = process.wait_for_line("listening on ");
         let (_, address) = line.split_once("listening on ").unwrap();
-        Some(Self {
+        Self {
             address: address.split([',', '"']).next().unwrap().to_owned(),
             process,
             has_tls: access.tls.is_some(),
             folder,
-        })
+        }
     }
 
     /// Returns the value for `--docker_registry`.

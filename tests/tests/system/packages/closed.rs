@@ -1,5 +1,6 @@
 //! Clusters from `mesos init`, on machines as Debian leaves them.
 
+mod compose;
 mod daily_work;
 mod detached_batch;
 mod firewalls;
