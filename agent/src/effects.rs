@@ -139,6 +139,7 @@ impl Agent {
                 });
             }
             Effect::CheckLoad => self.input(Input::Load(load()), context),
+            Effect::MeasureMemory(ids) => self.measure_memory(&ids, context),
             Effect::AgentRegistered(id) => {
                 let folder = agent_core::paths::agent(&self.work_dir, &id);
                 let creating = self.ports.disk.create(folder.clone());

@@ -74,6 +74,8 @@ pub struct Agent {
     /// updated once, after the input, because that requires a look at all remaining tasks.
     pub(crate) to_grant: BTreeSet<(FrameworkId, ExecutorId)>,
     pub(crate) sharing: Sharing,
+    /// Whether [`Timer::TeamMemory`] is set, or its measurement is under way.
+    pub(crate) measures_teams: bool,
     /// Set once the machine has begun to shut down.
     pub(crate) machine_shutdown: Option<MachineShutdown>,
     pub(crate) warnings: Warnings,
@@ -139,6 +141,7 @@ impl Agent {
             exited_executors: VecDeque::new(),
             to_grant: BTreeSet::new(),
             sharing: Sharing::default(),
+            measures_teams: false,
             machine_shutdown: None,
             warnings: Warnings::default(),
             written: Written::default(),
@@ -161,6 +164,7 @@ impl Agent {
                 turn.push(Effect::RecoverContainers(containers));
                 self.update_oversubscribed(turn);
                 self.check_load(turn);
+                self.measure_teams(turn);
             }
             Input::ContainersRecovered(running) => self.containers_recovered(turn, &running),
             Input::ContainerLimited {
@@ -220,6 +224,7 @@ impl Agent {
             Input::VolumesChanged(result) => self.volumes_changed(turn, result),
             Input::VolumesErased(result) => self.volumes_erased(turn, result),
             Input::Load(load) => self.load_measured(turn, load),
+            Input::MemoryMeasured(used) => self.teams_measured(turn, &used),
             Input::Unregister => self.unregister(turn),
             Input::MachineShutdown => self.begin_machine_shutdown(turn),
         }
@@ -310,6 +315,7 @@ impl Agent {
             Timer::OperationRetry => self.retry_operation_updates(turn),
             Timer::Oversubscription => self.update_oversubscribed(turn),
             Timer::LoadCheck => self.check_load(turn),
+            Timer::TeamMemory => self.measure_teams(turn),
             Timer::DiskWatch => turn.push(Effect::CheckDisk),
             Timer::SpaceCheck => self.check_space(turn),
             Timer::Gc => self.gc.remove_due(turn),

@@ -155,6 +155,8 @@ pub enum Effect {
     EraseVolumes(Vec<VolumeFolder>),
     /// Measure the load of the machine. The result is an [`Input::Load`](crate::Input::Load).
     CheckLoad,
+    /// Measure the memory of containers. The result is an [`Input::MemoryMeasured`](crate::Input::MemoryMeasured).
+    MeasureMemory(Vec<ContainerId>),
     /// Create the agent's folder in the work directory. The master has assigned this id.
     AgentRegistered(AgentId),
     /// Stop the process, because the agent has ended.

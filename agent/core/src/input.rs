@@ -150,6 +150,8 @@ pub enum Input {
     VolumesErased(Result<(), String>),
     /// Result of [`Effect::CheckLoad`](crate::Effect::CheckLoad). `None` if the load can't be read.
     Load(Option<Load>),
+    /// Result of [`Effect::MeasureMemory`](crate::Effect::MeasureMemory): the bytes of each container, without cached files.
+    MemoryMeasured(BTreeMap<ContainerId, u64>),
     /// The operator's request to kill all tasks and leave the cluster (`SIGUSR1`).
     Unregister,
     /// The machine shuts down, so the agent must kill all tasks and exit (`SIGUSR2`).

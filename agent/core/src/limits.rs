@@ -17,6 +17,9 @@ pub const RESPONSE_MARGIN: Duration = Duration::from_secs(2);
 /// Time between two log lines that say that the master can't be reached.
 pub const UNREACHABLE_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
+/// Time between checks of the memory that the tasks of a team use together.
+pub const TEAM_MEMORY_INTERVAL: Duration = Duration::from_secs(2);
+
 /// The speed of the fastest writer, from which the time between checks of the disk reserve follows.
 pub const MAX_WRITE_BYTES_PER_SECOND: u64 = 4 << 30;
 

@@ -21,6 +21,8 @@ pub struct Counters {
     pub executors_preempted: u64,
     /// Executors killed because they filled the disk.
     pub executors_evicted: u64,
+    /// Executors killed because the tasks of their team together used more memory than its quota.
+    pub executors_over_quota: u64,
     /// Accepted status updates.
     pub valid_status_updates: u64,
     /// Refused status updates.

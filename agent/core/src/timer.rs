@@ -33,6 +33,8 @@ pub enum Timer {
     Oversubscription,
     /// The next check of the machine's load.
     LoadCheck,
+    /// The next check of the memory that teams use.
+    TeamMemory,
     /// The next check of the disk usage.
     DiskWatch,
     /// The next check whether the disk reserve is free.
@@ -62,6 +64,7 @@ impl Timer {
             Self::OperationRetry => "operation update retry",
             Self::Oversubscription => "oversubscription check",
             Self::LoadCheck => "load check",
+            Self::TeamMemory => "team memory check",
             Self::DiskWatch => "disk check",
             Self::SpaceCheck => "free space check",
             Self::Gc => "garbage collection",

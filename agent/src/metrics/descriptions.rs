@@ -231,6 +231,11 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "agent_executors_evicted_total",
         "Executors that were killed because their tasks filled the disk.",
     ),
+    Description::counter(
+        "slave/executors_over_quota",
+        "agent_executors_over_quota_total",
+        "Executors that were killed because the tasks of their team together used more memory than its quota.",
+    ),
     Description::gauge(
         "gc/path_removals_pending",
         "agent_sandbox_removals_pending",

@@ -7,6 +7,10 @@ use crate::acls::TEAM_PREFIX;
 /// The label by which a task has a [`TaskLogin`]. Its value is that of [`login_label`].
 pub const LOGIN_LABEL: &str = "mesos.login";
 
+/// The label with the megabytes of a team's quota. The master gives it to the team's tasks that may exceed their request
+/// of memory, and agents hold the team's tasks together to that amount.
+pub const MEMORY_QUOTA_LABEL: &str = "mesos.memory_quota";
+
 /// The Unix user of tasks outside of teams.
 pub const DEFAULT_USER: &str = "nobody";
 

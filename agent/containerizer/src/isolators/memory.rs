@@ -127,6 +127,7 @@ impl Memory {
             .file(Controller::Memory, id, self.files().request);
         write(&request, resources.mem_bytes())?;
         self.protection.set(id, resources.mem_bytes());
+        super::oom_score::apply(&self.cgroups, id, resources);
         self.set_limit(id, resources.max_mem_bytes())
     }
 

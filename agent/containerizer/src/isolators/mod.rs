@@ -21,6 +21,7 @@ mod low_ports;
 mod memory;
 mod memory_protection;
 mod namespaces;
+mod oom_score;
 mod options;
 mod persistent_volumes;
 mod pids;

@@ -83,12 +83,13 @@ impl Agent {
     pub(crate) fn container_limited(
         &mut self,
         container_id: &ContainerId,
-        termination: Termination,
+        mut termination: Termination,
     ) {
         let Some((framework_id, executor_id)) = self.owner_of(container_id) else {
             return;
         };
         if let Some(executor) = self.executor_mut(&framework_id, &executor_id) {
+            executor.explain_by_quota(&mut termination);
             executor.limitation = Some(Arc::new(termination));
         }
     }

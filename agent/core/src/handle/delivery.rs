@@ -88,6 +88,9 @@ impl Agent {
             executor.mark_launched(&queued);
             ready.push(queued.work);
         }
+        if executor.memory_quota().is_some() {
+            self.watch_team_memory(turn);
+        }
         let Some(framework) = self.framework(framework_id) else {
             return;
         };

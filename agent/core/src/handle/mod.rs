@@ -29,4 +29,5 @@ pub(crate) mod sharing;
 mod shutdown;
 mod status;
 mod subscribe;
+mod team_memory;
 pub(crate) mod volume_files;

@@ -43,6 +43,10 @@ pub fn metrics(snapshot: &Snapshot, now: Time) -> BTreeMap<String, f64> {
         "slave/executors_evicted",
         state.counters.executors_evicted as f64,
     );
+    set(
+        "slave/executors_over_quota",
+        state.counters.executors_over_quota as f64,
+    );
     set("gc/path_removals_pending", count(snapshot.pending_removals));
 
     set("slave/operations", count(state.operations.len()));

@@ -4,13 +4,10 @@ use engine::limits;
 use engine::settings::ExecutorSettings;
 use messages::v1::TaskInfo;
 use model::resources::Resources;
-use rustix::system::sysinfo;
 
 use super::{Description, Parameters, Setting, given};
 
 const MEGABYTE: f64 = (1_u64 << 20) as f64;
-/// The `oom_score_adj` of processes that the kernel kills first.
-const MAX_OOM_SCORE: u64 = 1000;
 
 impl Description {
     pub(super) fn add_limits(
@@ -52,17 +49,8 @@ impl Description {
         if limit.is_some() && request > 0.0 {
             self.add("memory-reservation", limits::memory(bytes(request)));
             if request < max {
-                self.add("oom-score-adj", oom_score(bytes(request)));
+                self.add("oom-score-adj", limits::oom_score(bytes(request)));
             }
         }
     }
-}
-
-/// Returns the `oom_score_adj` of a container that may exceed its request. When the machine runs out of memory,
-/// the kernel kills those with the smallest requests first.
-fn oom_score(request_bytes: u64) -> u64 {
-    let machine = sysinfo();
-    let total = u128::from(machine.totalram) * u128::from(machine.mem_unit);
-    let part = u128::from(MAX_OOM_SCORE) * u128::from(request_bytes) / total.max(1);
-    MAX_OOM_SCORE.saturating_sub(u64::try_from(part).unwrap_or(u64::MAX))
 }

@@ -9,6 +9,7 @@
 mod admission;
 mod task_logins;
 mod tasks;
+mod team_limits;
 #[cfg(test)]
 mod tests;
 

@@ -116,7 +116,10 @@ impl Confinement<'_> {
     fn check_limits(self, acls: &Acls, task: &TaskInfo) -> Result<(), String> {
         let mut limits = task.limits.iter();
         let are_requested = limits.all(|(name, it)| it.value <= amount(&task.resources, name));
-        let Some(team) = self.team.filter(|_| !are_requested) else {
+        let Some(team) = self
+            .team
+            .filter(|it| !are_requested && !acls.bounds_limits(it))
+        else {
             return Ok(());
         };
         // Only the right of the whole team counts, so a member of two teams can't use one team's right in the other.
@@ -127,7 +130,7 @@ impl Confinement<'_> {
 }
 
 /// Returns the amount of a resource as quota counts it, with each part rounded.
-fn amount(resources: &[Resource], name: &str) -> f64 {
+pub(super) fn amount(resources: &[Resource], name: &str) -> f64 {
     let parts = resources
         .iter()
         .filter(|it| it.name == name)

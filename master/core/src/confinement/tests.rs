@@ -1,9 +1,9 @@
 use std::sync::Arc;
 
-use messages::protocol::AgentToMaster;
+use messages::protocol::{AgentToMaster, MasterToAgent};
 use messages::v1::task_status::Reason;
 use messages::v1::{self, TaskState};
-use model::teams::login_label;
+use model::teams::{MEMORY_QUOTA_LABEL, login_label};
 use model::{AgentId, FrameworkId, Role, TaskId};
 use serde_json::{Value, json};
 
@@ -91,11 +91,21 @@ struct Attempt {
     framework: FrameworkId,
     /// Empty if the task was launched.
     refusal: String,
+    /// The task as its agent gets it.
+    sent: Option<v1::TaskInfo>,
 }
 
 /// Launches a task with these fields. With those of an executor, it is in a group.
 fn attempt(info: FrameworkInfo, task: Value, executor: Option<Value>) -> Attempt {
-    let (mut world, agent) = start();
+    attempt_in(start(), info, task, executor)
+}
+
+fn attempt_in(
+    (mut world, agent): (World, AgentId),
+    info: FrameworkInfo,
+    task: Value,
+    executor: Option<Value>,
+) -> Attempt {
     let role = Role::parse(first_role(&info)).unwrap();
     let (framework, _) = world.framework_with(info);
     let offers = vec![Offered {
@@ -135,11 +145,17 @@ fn attempt(info: FrameworkInfo, task: Value, executor: Option<Value>) -> Attempt
         refusal += status.message();
     }
     assert_ne!(refusal.is_empty(), to_agents(&effects).is_empty());
+    let sent = to_agents(&effects).into_iter().find_map(|it| match it {
+        MasterToAgent::RunTask(it) => Some(it.task.clone()),
+        MasterToAgent::RunTaskGroup(it) => it.task_group.tasks.first().cloned(),
+        _ => None,
+    });
     Attempt {
         world,
         agent,
         framework,
         refusal,
+        sent,
     }
 }
 
@@ -316,6 +332,54 @@ fn her_tasks_get_no_more_than_her_services() {
     }
     let in_blog = info("eve", json!({"roles": ["teams/blog"], "user": "team-blog"}));
     assert_says(&attempt(in_blog, limits, None).refusal, "");
+}
+
+#[test]
+fn a_quota_bounds_the_limits_of_a_team_without_the_right_to_them() {
+    let sent = |principal, team: &str, has_quota: bool, executor| {
+        let (mut world, agent) = start();
+        let members = json!({"values": [format!("teams/{team}/%")]});
+        let rules =
+            json!({"change_groups": [{"principals": members, "groups": {"values": [team]}}]});
+        Arc::make_mut(&mut world.master.config.acls)
+            .prepend(serde_json::from_value(rules).unwrap());
+        let limits = [("cpus", 3.0), ("mem", 512.0)];
+        let quota = crate::allocator::Quota {
+            limits: limits
+                .map(|(name, it)| (name.to_owned(), model::Scalar::from_f64(it).unwrap()))
+                .into(),
+            ..Default::default()
+        };
+        let role = teams::role(team);
+        world
+            .master
+            .quotas
+            .extend(has_quota.then(|| (Role::parse(&role).unwrap(), quota)));
+        let framework = info(
+            principal,
+            json!({"roles": [role], "user": teams::user(team)}),
+        );
+        let limits = json!({"limits": {"cpus": {"value": 2}, "mem": {"value": 4096}},
+            "container": {"type": "MESOS", "linux_info": {"share_cgroups": false}}});
+        let mut task = changed(limits, label(MEMORY_QUOTA_LABEL, "9999"));
+        if Option::is_none(&executor) {
+            task["container"] = Value::Null;
+        }
+        let attempt = attempt_in((world, agent), framework, task, executor);
+        let task = attempt.sent.expect(&attempt.refusal);
+        let labels = task.labels.iter().flat_map(|it| &it.labels);
+        let labels: String = labels.map(v1::Label::value).collect();
+        (task.limits["cpus"].value, task.limits["mem"].value, labels)
+    };
+    for principal in ["eve", "scheduler"] {
+        for executor in [None, Some(json!({}))] {
+            let bounded = (2.0, 512.0, "512".to_owned());
+            assert_eq!(sent(principal, "shop", true, executor), bounded);
+        }
+        let as_written = (2.0, 4096.0, String::new());
+        assert_eq!(sent(principal, "shop", false, None), as_written);
+        assert_eq!(sent(principal, "blog", true, None), as_written);
+    }
 }
 
 #[test]

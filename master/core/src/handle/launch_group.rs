@@ -106,6 +106,9 @@ impl Master {
         launch
             .check_group(&group, &executor)
             .map_err(|error| error.to_string())?;
+        for task in &mut group.tasks {
+            self.bound_limits(task, role);
+        }
         let is_new = executor_is_new(framework, agent_id, &executor);
         let old_form = !agent.reads_reservations();
         let mut message = RunTaskGroupMessage {

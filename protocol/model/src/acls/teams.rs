@@ -79,6 +79,23 @@ impl Acls {
         first.is_some_and(|(_, rule)| rule.allows() && matches!(rule.objects, Entity::Some(_)))
     }
 
+    /// Returns the right to limits that quota doesn't bound. A file that doesn't name it has the wider one decide.
+    pub fn limits_action(&self) -> Action {
+        if self.names(Action::UseLimits) {
+            Action::UseLimits
+        } else {
+            Action::DeployPrivileged
+        }
+    }
+
+    /// Returns whether there is such a team, and its quota bounds the limits of its tasks. Only the right of the whole
+    /// team lifts that bound.
+    pub fn bounds_limits(&self, team: &str) -> bool {
+        let members = format!("{TEAM_PREFIX}{team}/%");
+        let unbounded = || self.authorize(Some(&members), self.limits_action(), Some(team));
+        self.lists(Some(&members), Action::ChangeGroups, team) && unbounded().is_err()
+    }
+
     /// Returns whether a principal gets its rights from `mesos teams` and `mesos logins`, and not from rules that name it.
     pub fn is_member(&self, principal: Option<&str>) -> bool {
         principal.is_some_and(|it| team_of(it).is_some() || self.acts_as.contains_key(it))

@@ -1,6 +1,7 @@
 //! The rights that each request needs.
 
 use model::acls::{Action, PORT_PREFIX};
+use model::teams;
 
 use super::host::{HostAccess, Identity, host_access};
 use super::{Rights, has_scheduler_rules};
@@ -219,7 +220,8 @@ impl Rights {
         }
     }
 
-    /// Checks the use of more than a task's requests, which are all that quota counts.
+    /// Checks the use of more than a task's requests, which are all that quota counts. The limits of a team need no right:
+    /// without one, the master holds them to the team's quota.
     fn keep_to_quota(&self, name: &Name, task: &Task, facts: Facts<'_>) -> Result<(), Refusal> {
         let exceeds = |task: &Task| {
             let requests = [("cpus", task.resources.cpus), ("mem", task.resources.mem)];
@@ -231,7 +233,10 @@ impl Rights {
             requests.into_iter().any(is_above)
         };
         let mut tasks = task.containers().iter().map(|it| &it.task).chain([task]);
-        if tasks.any(exceeds) {
+        let role = facts.settings.role_of(facts.store, name);
+        let is_bounded =
+            teams::of_role(role.as_str()).is_some_and(|it| self.acls.bounds_limits(it));
+        if tasks.any(exceeds) && !is_bounded {
             self.exceed_quota(name, "limits above its requests")
         } else if facts.settings.group_user(name).is_some()
             && task.total_resources().mem < MIN_MEGABYTES
@@ -246,10 +251,7 @@ impl Rights {
     }
 
     fn exceed_quota(&self, name: &Name, cause: &str) -> Result<(), Refusal> {
-        let action = match self.acls.names(Action::UseLimits) {
-            true => Action::UseLimits,
-            false => Action::DeployPrivileged,
-        };
+        let action = self.acls.limits_action();
         self.allow(action, name.top_group()).map_err(|error| {
             let error = error.for_want_of(Action::UseLimits);
             let advice = error.advice();

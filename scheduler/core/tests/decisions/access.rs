@@ -365,6 +365,34 @@ fn limits_need_a_rule_in_a_group_with_its_own_role() {
 }
 
 #[test]
+fn a_team_needs_no_rule_for_limits_that_its_quota_bounds() {
+    let mut cluster = Cluster::new(1);
+    let rule = |key: &str| json!([{"principals": {"values": ["teams/shop/%"]}, key: {"values": ["shop"]}}]);
+    let member = Rights {
+        principal: Some("teams/shop/ann".to_owned()),
+        ..rights(json!({
+            "permissive": false,
+            "view_groups": rule("groups"),
+            "change_groups": rule("groups"),
+            "deploy_as_users": rule("users"),
+        }))
+    };
+    let spec = web(|it| _ = it.limits.insert("mem".into(), None));
+    // The master bounds only the tasks in the team's own role.
+    for (role, is_allowed) in [("apps", false), ("teams/shop", true)] {
+        cluster.feed(Input::Groups(Groups {
+            roles: [("shop".to_owned(), role.parse().unwrap())].into(),
+            users: [("shop".to_owned(), "shop".to_owned())].into(),
+        }));
+        let request = deploy(put("shop/web", spec.clone()));
+        let answer = ask(&mut cluster, member.clone(), request);
+        assert_eq!(answer.is_ok(), is_allowed, "{answer:?}");
+    }
+    let limits = &cluster.workload("shop/web").spec().task.limits;
+    assert_eq!(*limits, spec.task.limits);
+}
+
+#[test]
 fn a_service_whose_volumes_are_outside_the_quota_needs_that_rule_too() {
     let mut cluster = Cluster::new(1);
     let mut store =

@@ -1,0 +1,23 @@
+//! The order in which the kernel kills when the machine runs out of memory, a part of `cgroups/mem`.
+
+use std::path::Path;
+
+use model::ids::ContainerId;
+
+use crate::cgroups::Cgroups;
+use crate::isolator::write;
+use crate::resources::ContainerResources;
+
+/// Lets the kernel kill a container that may exceed its request before daemons and other containers. Its later processes
+/// inherit the score, and only a privileged one can lower it.
+pub(super) fn apply(cgroups: &Cgroups, id: &ContainerId, resources: &ContainerResources) {
+    let request = resources.mem_bytes();
+    if resources.mem_limit_bytes.is_none_or(|it| it <= request) {
+        return;
+    }
+    let score = engine::limits::oom_score(request);
+    for pid in cgroups.processes(id).unwrap_or_default() {
+        // The process may have ended.
+        let _ = write(Path::new(&format!("/proc/{pid}/oom_score_adj")), score);
+    }
+}
