@@ -37,14 +37,11 @@ pub(crate) fn headline(status: &Status) -> String {
     let mut text = format!("{} {}", status.name, status.summary);
     if !addresses.is_empty() {
         let _ = write!(text, ", at {}", some_of(&addresses));
-        text.extend(published(status).map(|it| format!(" and {it}")));
+        text.extend(status.published_text().map(|it| format!(" and {it}")));
+    } else if !status.loopback.is_empty() {
+        text.extend(status.published_text().map(|it| format!(", at {it}")));
     }
     text + "\n"
-}
-
-fn published(status: &Status) -> Option<String> {
-    let ports = Vec::from_iter(status.published.iter().map(u16::to_string));
-    (!ports.is_empty()).then(|| format!("port {} of every agent", ports.join(", ")))
 }
 
 pub(crate) fn details(status: &Status) -> String {
@@ -52,7 +49,7 @@ pub(crate) fn details(status: &Status) -> String {
     let earlier = Vec::from_iter(status.versions.iter().skip(1).take(MAX_HISTORY).cloned());
     let facts = [
         ("runs", Some(status.command.trim().replace('\n', "; "))),
-        ("published", published(status)),
+        ("published", status.published_text()),
         ("when", status.trigger.clone()),
         ("next run", status.next_run.clone()),
         ("waits since", status.waiting_since.clone()),

@@ -31,6 +31,9 @@ pub const MAX_GROUPS: usize = 1000;
 /// The label of a [`request`] that names the group.
 const GROUP_LABEL: &str = "group";
 
+/// The label of a [`request`] with a port such as `5432/tcp` that the container's own machine may reach.
+const MACHINE_PORT_LABEL: &str = "machine_port";
+
 /// Returns the entry of `network_infos` that asks for a group's network. It follows that of the bridge, which is the
 /// container's way out. Only the mapped ports can be reached through the bridge.
 pub fn request(group: &GroupName) -> NetworkInfo {
@@ -45,6 +48,23 @@ pub fn request(group: &GroupName) -> NetworkInfo {
         }),
         ..NetworkInfo::default()
     }
+}
+
+/// Adds a port of the container to a [`request`]. Its own machine reaches that through the bridge, and no other does.
+pub fn open_to_machine(request: &mut NetworkInfo, protocol: &str, port: u16) {
+    request.labels.get_or_insert_default().labels.push(Label {
+        key: MACHINE_PORT_LABEL.to_owned(),
+        value: Some(format!("{port}/{protocol}")),
+    });
+}
+
+/// Iterates over the unchecked protocols and numbers that [`open_to_machine`] has added.
+pub fn machine_ports(request: &NetworkInfo) -> impl Iterator<Item = (&str, &str)> {
+    let labels = request.labels.iter().flat_map(|it| &it.labels);
+    labels.filter(|it| it.key == MACHINE_PORT_LABEL).map(|it| {
+        let (port, protocol) = it.value().split_once('/').unwrap_or_default();
+        (protocol, port)
+    })
 }
 
 /// Returns whether a container asks for a group's network.

@@ -3,6 +3,7 @@
 //! The proxy is an ordinary service with one instance on each agent. The scheduler defines it while any port is
 //! published.
 
+mod port;
 mod reports;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,6 +16,8 @@ use imbl::{OrdMap, OrdSet};
 use model::TaskId;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use port::local_address;
+pub use port::{Protocol, PublishedPort, is_for_machine, split_address};
 pub(crate) use reports::{Knowledge, Reports};
 
 use crate::Name;
@@ -66,7 +69,7 @@ pub struct ProxyConfig {
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Routing {
     /// The `host:port` of the instances behind each published port.
-    pub lists: OrdMap<u16, Arc<[String]>>,
+    pub lists: OrdMap<PublishedPort, Arc<[String]>>,
     /// The `host:port` at which each proxy takes the lists, by its task's ID.
     pub proxies: OrdMap<TaskId, String>,
     /// The key that signs the lists.
@@ -79,7 +82,7 @@ pub struct Routing {
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Kept {
     /// The ports whose tasks are all known.
-    pub except_ports: OrdSet<u16>,
+    pub except_ports: OrdSet<PublishedPort>,
     /// The addresses of the tasks that this leader has launched or stopped.
     pub except_addresses: OrdSet<String>,
 }
@@ -89,19 +92,22 @@ pub struct Kept {
 #[serde(default)]
 pub struct Report {
     /// For each port, the reason why the proxy can't listen there, or `None` if it listens.
-    pub ports: BTreeMap<u16, Option<String>>,
+    pub ports: BTreeMap<PublishedPort, Option<String>>,
     /// The address at which containers with their own network reach it, if its agent is on loopback.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bridge: Option<IpAddr>,
     /// The ports that take no further connection.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    pub full: BTreeSet<u16>,
+    pub full: BTreeSet<PublishedPort>,
     /// For each port, the addresses to which it has been unable to connect for some seconds.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub failing: BTreeMap<u16, BTreeMap<String, ConnectFailure>>,
+    pub failing: BTreeMap<PublishedPort, BTreeMap<String, ConnectFailure>>,
+    /// The ports that it should serve, and is too old for. The scheduler adds them.
+    #[serde(skip)]
+    pub unsupported: BTreeSet<PublishedPort>,
     /// The lists that it has confirmed. The scheduler adds them.
     #[serde(skip)]
-    pub lists: OrdMap<u16, Arc<[String]>>,
+    pub lists: OrdMap<PublishedPort, Arc<[String]>>,
 }
 
 /// The way in which an instance has not accepted a connection. A proxy tries the lower one first.
@@ -137,28 +143,38 @@ impl Default for ProxyConfig {
 }
 
 impl ProxyConfig {
-    /// Returns the numbers that a definition publishes by itself, each with its port's key.
-    pub(crate) fn numbers(&self, spec: &Spec) -> Vec<(u16, String)> {
+    /// Returns the ports that a definition publishes by itself, each with its key.
+    pub(crate) fn numbers(&self, spec: &Spec) -> Vec<(PublishedPort, String)> {
         let mut numbers = Vec::new();
+        for (_, key, port) in spec.task.keyed_ports() {
+            numbers.extend(port.published().map(|it| (it, key.clone())));
+        }
         for (_, key, port) in spec.task.open_ports() {
             // A task that listens on its service port needs that number for itself.
             let is_served = self.serves_service_ports
                 && port.service != 0
                 && port.host != HostPort::Fixed(port.service)
                 && !port.wants_service_port;
-            let all = port
-                .publish
-                .into_iter()
-                .chain(is_served.then_some(port.service));
-            numbers.extend(all.map(|number| (number, key.clone())));
+            numbers.extend(is_served.then_some((PublishedPort::tcp(port.service), key)));
         }
         numbers
     }
 }
 
 impl Report {
+    /// Adds the ports that were kept from a proxy of release 1.12 on `machine`. Like a port that is taken, they hold up no
+    /// rollout, and show in the status.
+    pub fn add_unsupported(&mut self, machine: &str) {
+        for (port, list) in self.lists.iter().filter(|(port, _)| !port.is_plain()) {
+            self.ports.insert(*port, None);
+            if !port.is_loopback || list.iter().any(|it| is_for_machine(it, machine)) {
+                self.unsupported.insert(*port);
+            }
+        }
+    }
+
     /// Returns whether a port has addresses, and the proxy can connect to none of them.
-    fn reaches_none(&self, port: u16) -> bool {
+    fn reaches_none(&self, port: PublishedPort) -> bool {
         let (Some(list), Some(failing)) = (self.lists.get(&port), self.failing.get(&port)) else {
             return false;
         };
@@ -170,8 +186,8 @@ impl Routing {
     /// Returns the lists for a proxy that had `inherited` before this leader. First prunes `inherited` by `kept`.
     pub fn lists_with(
         &self,
-        inherited: &mut BTreeMap<u16, Vec<String>>,
-    ) -> BTreeMap<u16, Vec<String>> {
+        inherited: &mut BTreeMap<PublishedPort, Vec<String>>,
+    ) -> BTreeMap<PublishedPort, Vec<String>> {
         inherited.retain(|port, addresses| {
             let kept = self
                 .kept

@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::{AgentId, FrameworkId, TaskId};
+use scheduler_core::proxy::Protocol;
 use scheduler_core::spec::{Command, Count, Job, PodContainer, Task, Trigger};
 use scheduler_core::state::{
     Availability, ContainerTask, Deployment, FinishedInstance, FinishedRun, Instance, Obstacle,
@@ -91,8 +92,12 @@ pub struct Status {
     pub version: String,
     /// Its image and command.
     pub command: String,
-    /// The ports on which every agent offers it.
+    /// The TCP ports on which every agent offers it.
     pub published: Vec<u16>,
+    /// The UDP ports on which every agent offers it.
+    pub published_udp: Vec<u16>,
+    /// Its loopback ports with their machines, such as `127.0.0.1:5432 on node1`.
+    pub loopback: Vec<String>,
     /// A job's schedule or parents.
     pub trigger: Option<String>,
     /// The time of a job's next run.
@@ -310,7 +315,9 @@ impl Status {
                 || workload.volume_holders().next().is_some(),
             version: workload.current.version.to_string(),
             command: command(&spec.task),
-            published: addresses::published(workload),
+            published: addresses::published(workload, Protocol::Tcp),
+            published_udp: addresses::published(workload, Protocol::Udp),
+            loopback: addresses::loopback(workload),
             trigger: spec.job().map(trigger),
             next_run: workload.runs.next.map(|it| it.to_string()),
             last_failure: failure(workload),

@@ -94,6 +94,11 @@ impl Balancer {
         }
     }
 
+    /// Forgets the failures whose penalties are over.
+    pub(super) fn forget_failures(&mut self, now: Duration) {
+        self.penalties.retain(|_, it| it.end > now);
+    }
+
     /// Iterates over the instances whose latest attempt has failed.
     pub(super) fn suspects(&self) -> impl Iterator<Item = &Address> {
         self.penalties.keys()

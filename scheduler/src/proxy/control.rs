@@ -14,7 +14,7 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::forward::Ports;
+use super::ports::Ports;
 use super::wire::{
     self, GREETING, Introduction, Lists, MAX_GREETING_BYTES, MAX_LINE_BYTES, Signer, read_line,
 };
@@ -141,8 +141,12 @@ impl<T: Table> Control<T> {
     ) -> io::Result<()> {
         let number = self.latest.get() + 1;
         self.latest.set(number);
-        let (lists, release) = (self.ports.lists(), RELEASE.to_owned());
-        let mut answer = serde_json::to_string(&Introduction { lists, release })? + "\n";
+        let introduction = Introduction {
+            lists: self.ports.lists(),
+            release: RELEASE.to_owned(),
+            has_all_ports: true,
+        };
+        let mut answer = serde_json::to_string(&introduction)? + "\n";
         loop {
             let exchange = async {
                 connection.write_all(answer.as_bytes()).await?;

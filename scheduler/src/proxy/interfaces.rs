@@ -22,3 +22,16 @@ pub(super) fn bridge_address() -> Option<IpAddr> {
     let mut bridges = all.filter(|it| BRIDGES.contains(&it.interface_name.as_str()));
     bridges.find_map(|it| Some(it.address?.as_sockaddr_in()?.ip().into()))
 }
+
+/// Returns the machine's IPv4 addresses, and if wanted those of IPv6 that are valid beyond their link.
+pub(super) fn machine_addresses(has_ipv6: bool) -> Vec<IpAddr> {
+    let all = getifaddrs().into_iter().flatten();
+    let ips = all.filter_map(|it| {
+        let address = it.address?;
+        let six = address.as_sockaddr_in6().map(|it| it.ip());
+        let six = six.filter(|it| has_ipv6 && !it.is_unicast_link_local());
+        let four = address.as_sockaddr_in().map(|it| IpAddr::from(it.ip()));
+        four.or(six.map(IpAddr::from))
+    });
+    ips.collect()
+}

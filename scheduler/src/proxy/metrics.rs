@@ -21,6 +21,9 @@ pub(super) struct Counters {
     pub(super) over_limit: Counter,
     pub(super) unserved: Counter,
     pub(super) connect_failures: Counter,
+    pub(super) flows: Counter,
+    pub(super) flows_evicted: Counter,
+    pub(super) datagrams_dropped: Counter,
     pub(super) lists: Counter,
     pub(super) control_refused: Counter,
 }
@@ -48,6 +51,21 @@ impl Counters {
                 "connect_failures_total",
                 &self.connect_failures,
                 "Failed attempts to reach an instance.",
+            ),
+            (
+                "udp_flows_total",
+                &self.flows,
+                "UDP flows that were opened.",
+            ),
+            (
+                "udp_flows_evicted_total",
+                &self.flows_evicted,
+                "UDP flows closed at a limit, to make room for others.",
+            ),
+            (
+                "udp_datagrams_dropped_total",
+                &self.datagrams_dropped,
+                "Datagrams that could not be passed on.",
             ),
             (
                 "lists_total",

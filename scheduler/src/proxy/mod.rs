@@ -1,16 +1,20 @@
-//! `mesos-proxy`: forwards TCP connections from published ports to the instances of services.
+//! `mesos-proxy`: forwards TCP connections and UDP datagrams from published ports to the instances of services.
 //!
 //! The scheduler runs one on each agent, connects to its control port, and sends it each version of the address lists
 //! (`wire.rs`, `control.rs`). The proxy keeps the latest lists for as long as it gets no others. It listens on each
-//! port (`forward.rs`), takes the instances in turn (`balancer.rs`), and copies the bytes (`relay.rs`). One thread does
-//! all of it.
+//! port (`ports.rs`), and takes the instances in turn (`balancer.rs`). It forwards connections (`tcp.rs`, `relay.rs`) and
+//! flows of datagrams (`udp.rs`). One thread does all of it.
 
 mod balancer;
 mod control;
-mod forward;
 mod interfaces;
 mod metrics;
+mod ports;
 mod relay;
+mod tcp;
+#[cfg(test)]
+mod tests;
+mod udp;
 pub(crate) mod wire;
 
 use std::error::Error;
@@ -23,7 +27,7 @@ use scheduler_core::proxy::{IP_VARIABLE, KEY_VARIABLE, NAME};
 use tokio::net::TcpListener;
 
 pub use control::{Control, Table};
-use forward::Ports;
+use ports::Ports;
 pub use wire::{Lists, Signer};
 
 /// Time for which connections may go on after a request to end.
@@ -49,9 +53,10 @@ async fn run() -> Result<(), Box<dyn Error>> {
         std::env::var(name).map_err(|_| format!("needs {name}: only the scheduler starts it"))
     };
     let key = variable(KEY_VARIABLE)?;
-    let ip = interfaces::listen_address(&variable(IP_VARIABLE)?);
+    let machine = variable(IP_VARIABLE)?;
+    let ip = interfaces::listen_address(&machine);
     let control = TcpListener::bind((ip, variable("PORT0")?.parse::<u16>()?)).await?;
-    let ports = Rc::new(Ports::new(ip));
+    let ports = Rc::new(Ports::new(machine));
     tokio::select! {
         () = control::serve(control, key.as_bytes().into(), Rc::clone(&ports)) => {}
         () = ports.keep_trying() => {}

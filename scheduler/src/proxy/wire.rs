@@ -4,7 +4,7 @@
 //! scheduler: mesos-proxy/1
 //! proxy:     CHALLENGE
 //! scheduler: SIGNATURE                               no change
-//! proxy:     {"lists":{},"release":"1.13.0"}         the lists that it has
+//! proxy:     {"lists":{},"release":"1.13.0",…}       the lists that it has
 //! scheduler: SIGNATURE {"8000":["10.0.0.7:31004"]}   new lists
 //! proxy:     {"ports":{"8000":null}}                 its report
 //! ```
@@ -18,6 +18,7 @@ use std::io;
 use aws_lc_rs::hmac;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use scheduler_core::proxy::PublishedPort;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufRead, AsyncBufReadExt as _, AsyncReadExt as _};
 
@@ -31,7 +32,7 @@ pub(crate) const MAX_LINE_BYTES: u64 = 16 << 20;
 pub(crate) const MAX_GREETING_BYTES: u64 = 4096;
 
 /// The addresses behind each published port.
-pub type Lists = BTreeMap<u16, Vec<String>>;
+pub type Lists = BTreeMap<PublishedPort, Vec<String>>;
 
 /// A proxy's first answer on a connection.
 #[derive(Serialize, Deserialize)]
@@ -42,6 +43,9 @@ pub(crate) struct Introduction {
     /// The release of its program.
     #[serde(default = "default_release")]
     pub(crate) release: String,
+    /// Whether it has UDP and loopback ports. A proxy of release 1.12 would refuse lists with such a port.
+    #[serde(default)]
+    pub(crate) has_all_ports: bool,
 }
 
 /// Returns the number of all releases whose proxies send none.

@@ -156,24 +156,29 @@ impl Link {
 
     /// Sends the lists and their changes until the connection fails.
     async fn stream(&mut self) -> io::Result<()> {
-        let (mut connection, mut signer, mut inherited) =
+        let (mut connection, mut signer, introduction) =
             timeout(ANSWER_TIMEOUT, self.connect()).await??;
+        let (mut inherited, is_outdated) = (introduction.lists, !introduction.has_all_ports);
         let (mut has_changed, mut sent) = (true, Routing::default());
         loop {
             let line = match has_changed {
                 true => {
                     let json;
-                    (sent, json) = self.next_lists(&mut inherited);
+                    (sent, json) = self.next_lists(&mut inherited, is_outdated);
                     signer.sign(&json)
                 }
                 false => signer.sign(""),
             };
             let answer = ask(&mut connection, &line, MAX_LINE_BYTES);
             let answer = timeout(ANSWER_TIMEOUT, answer).await??;
-            self.pass_on(Some(Report {
+            let mut report = Report {
                 lists: sent.lists.clone(),
                 ..serde_json::from_str(&answer)?
-            }));
+            };
+            if is_outdated {
+                report.add_unsupported(self.host_and_port().0);
+            }
+            self.pass_on(Some(report));
             has_changed = match timeout(REPORT_INTERVAL, self.lists.changed()).await {
                 Ok(changed) => changed.map(|()| true).map_err(io::Error::other)?,
                 Err(_) => false,
@@ -181,33 +186,45 @@ impl Link {
         }
     }
 
-    /// Returns the latest lists, also as JSON with the `inherited` addresses that are still kept.
-    fn next_lists(&mut self, inherited: &mut Lists) -> (Routing, Arc<str>) {
+    /// Returns the latest lists, also as JSON with the `inherited` addresses that are still kept. The JSON for an
+    /// outdated proxy has only the ports that it can parse.
+    fn next_lists(&mut self, inherited: &mut Lists, is_outdated: bool) -> (Routing, Arc<str>) {
         let (routing, mut json) = self.lists.borrow_and_update().clone();
-        if !inherited.is_empty() && routing.kept.is_some() {
-            json = (serde_json::json!(routing.lists_with(inherited)).to_string()).into();
+        if is_outdated || (!inherited.is_empty() && routing.kept.is_some()) {
+            let mut lists = routing.lists_with(inherited);
+            lists.retain(|port, _| !is_outdated || port.is_plain());
+            json = serde_json::json!(lists).to_string().into();
         }
         (routing, json)
     }
 
-    /// Connects to the proxy, and returns the lists that it has.
-    async fn connect(&self) -> io::Result<(BufReader<Socket>, Signer, Lists)> {
+    fn host_and_port(&self) -> (&str, &str) {
         let (host, port) = self.address.rsplit_once(':').unwrap_or_default();
+        (host.trim_matches(['[', ']']), port)
+    }
+
+    /// Connects to the proxy, and returns its first answer.
+    async fn connect(&self) -> io::Result<(BufReader<Socket>, Signer, Introduction)> {
+        let (host, port) = self.host_and_port();
         let (world, port) = (self.node.world(), port.parse().map_err(io::Error::other)?);
-        let address = world.resolve(host.trim_matches(['[', ']']), port).await?;
+        let address = world.resolve(host, port).await?;
         let mut connection = BufReader::new(world.connect(address).await?);
         let greeting = format!("{GREETING}\n");
         let challenge = ask(&mut connection, &greeting, MAX_GREETING_BYTES).await?;
         let mut signer = Signer::new(&self.key, challenge);
         let answer = ask(&mut connection, &signer.sign(""), MAX_LINE_BYTES).await?;
-        let Introduction { lists, release } = serde_json::from_str(&answer)?;
+        let introduction: Introduction = serde_json::from_str(&answer)?;
         let release = ProxyRelease {
             host: host.to_owned(),
-            release: release.chars().take(MAX_RELEASE_CHARS).collect(),
+            release: introduction
+                .release
+                .chars()
+                .take(MAX_RELEASE_CHARS)
+                .collect(),
         };
         let message = Introduced(self.task.clone(), release);
         self.node.send_local(&self.leader, &self.leader, message);
-        Ok((connection, signer, lists))
+        Ok((connection, signer, introduction))
     }
 
     fn pass_on(&mut self, report: Option<Report>) {

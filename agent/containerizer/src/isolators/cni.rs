@@ -157,6 +157,10 @@ impl Cni {
             .admit(new.config, &requests, hostname, &folder)
             .await?;
         let results = self.attach(id, networks, member.clone()).await?;
+        if let Some(member) = &member {
+            let gateway = results.first().and_then(|it| it.gateway);
+            groups.admit_machine(member, gateway).await?;
+        }
 
         let in_group = Addressing {
             addresses: member.iter().map(|it| it.address.into()).collect(),

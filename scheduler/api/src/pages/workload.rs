@@ -200,7 +200,6 @@ impl Subject<'_> {
             ("gpus", f64::from(resources.gpus)),
         ];
         let amounts = webui::format::amounts(amounts.into_iter().filter(|(_, it)| *it > 0.0));
-        let ports = Vec::from_iter(status.published.iter().map(u16::to_string));
         let changed = ago(now, workload.current.version);
         let author = workload.current.author.as_ref();
         let is_enabled = workload.spec().job().is_some_and(|it| !it.disabled);
@@ -218,10 +217,7 @@ impl Subject<'_> {
                     if status.is_job { "run" } else { "instance" }
                 )),
             ),
-            (
-                "Published",
-                (!ports.is_empty()).then(|| format!("port {} of each agent", ports.join(", "))),
-            ),
+            ("Published", status.published_text()),
             (
                 "Changed",
                 Some(author.map_or(changed.clone(), |it| format!("{changed} by {it}"))),

@@ -11,7 +11,13 @@ use crate::state::State;
 pub(super) fn request(parts: &TaskParts<'_>) -> Option<NetworkInfo> {
     parts.task().private_network.as_ref()?;
     let group = parts.name.group()?.network_name().ok()?;
-    Some(group_network::request(&group))
+    let mut request = group_network::request(&group);
+    for port in parts.task().ports.iter().filter(|it| it.loopback) {
+        for protocol in port.protocols() {
+            group_network::open_to_machine(&mut request, protocol, port.container);
+        }
+    }
+    Some(request)
 }
 
 /// Returns the variables with a member's own ports, and with the names and ports of the members that it uses.

@@ -33,6 +33,7 @@ use std::time::Duration;
 
 use model::TaskId;
 
+use crate::proxy::PublishedPort;
 use crate::spec::{Count, Kind, Service};
 use crate::state::{Goal, Instance, Obstacle, Phase, PortFault, Revision, Stage, Uptime, Workload};
 use crate::{InstanceId, Name, Timestamp};
@@ -110,7 +111,7 @@ pub(crate) struct Plan {
     /// Whether tasks of its target have begun to run, and no further ones are on their way.
     pub(crate) has_started: bool,
     /// The addresses behind each of its published ports.
-    pub(crate) routes: BTreeMap<u16, Arc<[String]>>,
+    pub(crate) routes: BTreeMap<PublishedPort, Arc<[String]>>,
     /// The tasks that get the new connections to its names, if it is a member of a private network.
     pub(crate) backends: Option<BTreeSet<TaskId>>,
     /// The reason why something that is needed can't be done yet.

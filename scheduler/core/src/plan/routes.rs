@@ -8,7 +8,7 @@ use model::TaskId;
 
 use super::Situation;
 use super::backends::{Backends, NetworkFacts};
-use crate::proxy::{Knowledge, ProxyConfig, Reports};
+use crate::proxy::{Knowledge, ProxyConfig, PublishedPort, Reports, split_address};
 use crate::spec::Spec;
 use crate::state::{Goal, Instance, Obstacle, Phase, PortFault, Workload};
 use crate::{Name, Timestamp, proxy};
@@ -19,7 +19,7 @@ pub(crate) struct PortFacts<'a> {
     pub(crate) config: &'a ProxyConfig,
     pub(crate) proxies: &'a Reports,
     /// The service behind each published port.
-    pub(crate) owners: &'a BTreeMap<u16, Name>,
+    pub(crate) owners: &'a BTreeMap<PublishedPort, Name>,
     /// The ports of the services that the workload uses.
     pub(crate) used: Vec<u16>,
 }
@@ -27,7 +27,7 @@ pub(crate) struct PortFacts<'a> {
 /// The routes of a service while its plan is made.
 pub(super) struct Routes<'a> {
     service: &'a Workload,
-    all: BTreeMap<u16, Route<'a>>,
+    all: BTreeMap<PublishedPort, Route<'a>>,
     proxies: &'a Reports,
     /// `None` unless it is a member of a private network.
     backends: Option<Backends<'a>>,
@@ -85,13 +85,19 @@ impl<'a> Routes<'a> {
         if let Some(obstacle) = self.backends.as_ref().and_then(|it| it.holds(instance)) {
             return Err(obstacle);
         }
-        let own =
-            |port: &u16, route: &Route<'_>| address(self.service, instance, *port, &route.key);
+        let own = |port: &PublishedPort, route: &Route<'_>| {
+            address(self.service, instance, *port, &route.key)
+        };
         for (port, route) in &self.all {
             let Some(own) = &own(port, route) else {
                 continue;
             };
-            let is_other = |it: &String| it != own && route.staying.contains(it);
+            // On loopback, only an instance on the same machine can take its place.
+            let is_other = |it: &String| {
+                it != own
+                    && route.staying.contains(it)
+                    && split_address(it).1 == split_address(own).1
+            };
             let has_others = route.staying.iter().any(is_other);
             let needs_it = |proxy: &Knowledge<'_>| {
                 proxy.addresses.is_none_or(|known| {
@@ -154,9 +160,10 @@ impl<'a> Routes<'a> {
             let mut all = self.all.iter();
             all.find_map(|(port, route)| self.proxies.fault(*port, &route.addresses))
         };
-        let of_used = |port: &u16| {
+        let of_used = |number: &u16| {
+            let port = PublishedPort::tcp(*number);
             let mut running = self.service.tasks().filter(|it| it.phase == Phase::Running);
-            running.find_map(|it| self.proxies.fault_on(&it.agent, *port))
+            running.find_map(|it| self.proxies.fault_on(&it.agent, port))
         };
         (self.contested.clone().or_else(own)).or_else(|| used.iter().find_map(of_used))
     }
@@ -165,21 +172,23 @@ impl<'a> Routes<'a> {
         self.backends.as_mut().map(Backends::take_tasks)
     }
 
-    pub(super) fn into_lists(self) -> BTreeMap<u16, Arc<[String]>> {
+    pub(super) fn into_lists(self) -> BTreeMap<PublishedPort, Arc<[String]>> {
         let list = |(port, route): (_, Route<'_>)| (port, route.addresses);
         self.all.into_iter().map(list).collect()
     }
 }
 
-/// Returns the numbers that a service publishes, each with its port's key.
-fn numbers(service: &Workload, config: &ProxyConfig) -> BTreeMap<u16, String> {
+/// Returns the ports that a service publishes, each with its key.
+fn numbers(service: &Workload, config: &ProxyConfig) -> BTreeMap<PublishedPort, String> {
     if service.is_proxy() || service.spec().job().is_some() {
         return BTreeMap::new();
     }
     let former = (service.former_ports.iter()).map(|(number, it)| (*number, it.key.clone()));
     let used = (service.used_ports.iter()).map(|(key, number)| (*number, key.clone()));
     let own = service.publishing_specs().flat_map(|it| config.numbers(it));
-    former.chain(used).chain(own).collect()
+    let given = former.chain(used);
+    let given = given.map(|(number, key)| (PublishedPort::tcp(number), key));
+    given.chain(own).collect()
 }
 
 /// Returns the available instances. Without any, returns those that may run, and prefers those that have worked,
@@ -209,10 +218,18 @@ fn choose_receivers<'a>(service: &'a Workload, situation: &Situation<'_>) -> Vec
         .collect()
 }
 
-/// Returns the address of the port that an instance's own version publishes on `number`, or else of the one with
+/// Returns the address of the port that an instance's own version publishes as `port`, or else of the one with
 /// this key. A port that was renamed is found by its place.
-fn address(service: &Workload, instance: &Instance, number: u16, key: &str) -> Option<String> {
-    let find = |spec: &Spec| Some(spec.task.tcp_ports().find(|it| it.1 == key)?.0);
+fn address(
+    service: &Workload,
+    instance: &Instance,
+    port: PublishedPort,
+    key: &str,
+) -> Option<String> {
+    let find = |spec: &Spec| {
+        let mut ports = spec.task.keyed_ports();
+        Some(ports.find(|it| it.1 == key && it.2.has(port.protocol))?.0)
+    };
     let own = service.spec_of(instance);
     let renamed = |other: &Spec| {
         let index = find(other)?;
@@ -224,8 +241,12 @@ fn address(service: &Workload, instance: &Instance, number: u16, key: &str) -> O
         .task
         .ports
         .iter()
-        .position(|it| it.publish == Some(number)))
+        .position(|it| it.published().any(|it| it == port)))
     .or_else(|| find(own))
     .or_else(|| versions.find_map(|it| renamed(&it.spec)));
-    service.address_of(instance, index?)
+    if port.is_loopback {
+        service.loopback_address_of(instance, index?)
+    } else {
+        service.address_of(instance, index?)
+    }
 }

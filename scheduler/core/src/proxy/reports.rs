@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use model::TaskId;
 
-use super::{MAX_FAILURES, Report};
+use super::{MAX_FAILURES, PublishedPort, Report, split_address};
 use crate::Timestamp;
 use crate::spec::Network;
 use crate::state::{Agent, Instance, PortFault};
@@ -61,13 +61,16 @@ impl Machine {
         self.proxies.values().filter_map(Proxy::answer)
     }
 
-    fn fault(&self, port: u16) -> Option<PortFault> {
+    fn fault(&self, port: PublishedPort) -> Option<PortFault> {
         let host = || self.host.clone();
         let failures = self.proxies.values();
         let failures = failures.map(|it| it.answer()?.ports.get(&port)?.as_ref());
         if let Some(reason) = failures.reduce(Option::and).flatten() {
             let reason = format!("on {}, {reason}", self.host);
             return Some(PortFault::Taken { port, reason });
+        }
+        if self.answers().any(|it| it.unsupported.contains(&port)) {
+            return Some(PortFault::ProxyOutdated { port, host: host() });
         }
         if self.proxies.values().any(|it| it.is_silent) {
             return Some(PortFault::ProxySilent(host()));
@@ -77,7 +80,12 @@ impl Machine {
     }
 
     /// Returns the fault of a port if `report`, which is from this machine, names some of the `listed` addresses as failing.
-    fn unanswered(&self, report: &Report, port: u16, listed: &[String]) -> Option<PortFault> {
+    fn unanswered(
+        &self,
+        report: &Report,
+        port: PublishedPort,
+        listed: &[String],
+    ) -> Option<PortFault> {
         let failing = report.failing.get(&port)?;
         let failures = listed.iter().filter_map(|it| failing.get_key_value(it));
         let failure = *failures.clone().min()?.1;
@@ -126,20 +134,21 @@ impl Reports {
         &mut self,
         instance: &Instance,
         report: Option<Report>,
-        all: impl Iterator<Item = u16>,
+        all: impl Iterator<Item = PublishedPort>,
         now: Timestamp,
-    ) -> Vec<u16> {
+    ) -> Vec<PublishedPort> {
         let machine = self.machines.get_mut(instance.agent.address());
         let Some(proxy) = machine.and_then(|it| it.proxies.get_mut(&instance.task_id)) else {
             return Vec::new();
         };
         let has_turned = proxy.is_silent != report.is_none();
-        let has_changed = |port: &u16| {
+        let has_changed = |port: &PublishedPort| {
             let [old, new] = [proxy.answer(), report.as_ref()].map(|report| {
                 let it = report?;
                 // The list matters only beside failures.
                 let failing = it.failing.get(port).map(|all| (all, it.lists.get(port)));
-                Some((it.ports.get(port), it.full.contains(port), failing))
+                let flags = [&it.full, &it.unsupported].map(|all| all.contains(port));
+                Some((it.ports.get(port), flags, failing))
             });
             has_turned || old != new
         };
@@ -162,14 +171,18 @@ impl Reports {
         Some(reports.find_map(|it| it.bridge)?.to_string())
     }
 
-    pub(crate) fn is_listening(&self, agent: &Agent, port: u16) -> bool {
+    pub(crate) fn is_listening(&self, agent: &Agent, port: PublishedPort) -> bool {
         let machine = self.machines.get(agent.address());
         machine.is_some_and(|it| it.answers().any(|it| it.ports.get(&port) == Some(&None)))
     }
 
     /// Returns whether a proxy answers, and all that are not silent have tried to listen on a port with a list that
     /// `is_good`.
-    pub(crate) fn is_served(&self, port: u16, is_good: impl Fn(&[String]) -> bool) -> bool {
+    pub(crate) fn is_served(
+        &self,
+        port: PublishedPort,
+        is_good: impl Fn(&[String]) -> bool,
+    ) -> bool {
         let all = self.machines.values().flat_map(|it| it.proxies.values());
         let mut awaited = all.filter(|it| !it.is_silent).peekable();
         let serves = |it: &Report| {
@@ -181,7 +194,7 @@ impl Reports {
     }
 
     /// Returns the lists that the proxies have for a port. Equal ones in a row count once.
-    pub(crate) fn knowledge(&self, port: u16) -> Vec<Knowledge<'_>> {
+    pub(crate) fn knowledge(&self, port: PublishedPort) -> Vec<Knowledge<'_>> {
         let mut all = Vec::new();
         for Machine { proxies, .. } in self.machines.values() {
             let serving = proxies.values().filter(|it| !it.is_failing);
@@ -201,19 +214,29 @@ impl Reports {
     }
 
     /// Returns the first reason why requests to a port may fail on some machine. `listed` are the addresses behind it.
-    pub(crate) fn fault(&self, port: u16, listed: &[String]) -> Option<PortFault> {
+    pub(crate) fn fault(&self, port: PublishedPort, listed: &[String]) -> Option<PortFault> {
         let unanswered = |machine: &Machine| {
             let mut reports = machine.answers();
             reports.find_map(|it| machine.unanswered(it, port, listed))
         };
-        let fault = self.machines.values().find_map(|it| it.fault(port));
+        // A loopback port depends only on the machines of its instances.
+        let machines: Vec<_> = if port.is_loopback {
+            let own = listed.iter().filter_map(|it| split_address(it).1);
+            own.map(|it| self.machines.get(it)).collect()
+        } else {
+            self.machines.values().map(Some).collect()
+        };
+        let may_lack_proxy = !port.is_loopback || machines.iter().any(Option::is_none);
+        let missing = self.missing.clone().filter(|_| may_lack_proxy);
+        let mut machines = machines.into_iter().flatten();
+        let fault = machines.clone().find_map(|it| it.fault(port));
         fault
-            .or_else(|| self.missing.clone().map(PortFault::ProxyMissing))
-            .or_else(|| self.machines.values().find_map(unanswered))
+            .or_else(|| missing.map(PortFault::ProxyMissing))
+            .or_else(|| machines.find_map(unanswered))
     }
 
     /// Returns why the requests of an agent's tasks to a port may fail. They don't while the proxy reaches any instance.
-    pub(crate) fn fault_on(&self, agent: &Agent, port: u16) -> Option<PortFault> {
+    pub(crate) fn fault_on(&self, agent: &Agent, port: PublishedPort) -> Option<PortFault> {
         let Some(machine) = self.machines.get(agent.address()) else {
             return Some(PortFault::ProxyMissing(agent.host.clone()));
         };

@@ -10,6 +10,7 @@ use model::AgentId;
 
 use super::parts::{LaunchQueue, PlanQueue, Ports, Store};
 use crate::Name;
+use crate::proxy::PublishedPort;
 use crate::state::{Instance, Phase, Stage, Workload};
 
 /// A fact that has changed.
@@ -52,7 +53,7 @@ pub(crate) enum Changed {
     /// The proxies or their lists.
     Proxies,
     /// The state of this published port at some proxy.
-    Port(u16),
+    Port(PublishedPort),
     /// The addresses or the fault of this group's private network.
     Network(Name),
     /// The agents of this group's private network, or the lists that they have.

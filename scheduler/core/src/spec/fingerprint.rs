@@ -33,6 +33,11 @@ impl Task {
         if let Some((all, network)) = parts.as_array_mut().zip(self.private_network.as_ref()) {
             all.push(json!(network));
         }
+        if let Some(all) = parts.as_array_mut()
+            && self.ports.iter().any(|it| it.loopback)
+        {
+            all.push(self.ports.iter().map(|it| it.loopback).collect());
+        }
         // Tasks of earlier releases have none, and keep their fingerprints.
         if self.image_settings.is_empty() {
             parts

@@ -8,7 +8,7 @@ use crate::Name;
 
 /// The advice for a check that would have to reach a private port from outside.
 const OUT_OF_REACH: &str = "runs on the scheduler, which reaches only the published ports of a private network: \
-                            publish the port, or use one `health` check, which runs inside";
+                            publish the port without 'loopback', or use one `health` check, which runs inside";
 
 /// A workload's membership in the network of the group directly above it. Its last name is its host name there.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,23 +38,23 @@ impl Name {
 }
 
 impl Task {
-    /// Takes the agent's port from each port that is neither published nor has a fixed one, if the task is in a
-    /// private network.
+    /// Takes the agent's port from each port that is neither published on all agents nor has a fixed one, if the
+    /// task is in a private network.
     pub fn close_unpublished_ports(&mut self) {
         let is_member = self.private_network.is_some();
         for port in self.ports.iter_mut().filter(|_| is_member) {
-            if port.host == HostPort::Any && port.publish.is_none() {
+            if port.host == HostPort::Any && (port.publish.is_none() || port.loopback) {
                 port.host = HostPort::None;
             }
         }
     }
 
-    /// Returns whether only the members of its private network can reach one of its ports.
+    /// Returns whether no other machine can reach one of its ports, except through the private network.
     pub(crate) fn is_private(&self, port: &Port) -> bool {
         self.private_network.is_some() && port.host == HostPort::None
     }
 
-    /// Iterates over those [TCP ports](Self::tcp_ports) that a proxy can reach.
+    /// Iterates over those [TCP ports](Self::tcp_ports) that all proxies can reach.
     pub(crate) fn open_ports(&self) -> impl Iterator<Item = (usize, String, &Port)> {
         self.tcp_ports().filter(|it| !self.is_private(it.2))
     }

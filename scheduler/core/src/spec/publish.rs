@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::{HostPort, Port, Problem, Spec, Task};
 use crate::Name;
 use crate::placement::variable_name;
+use crate::proxy::{Protocol, PublishedPort};
 
 impl Spec {
     /// Iterates over the services whose addresses its tasks get.
@@ -12,9 +13,9 @@ impl Spec {
         self.task.uses.iter()
     }
 
-    /// Iterates over the numbers in its `publish` keys.
-    pub fn published(&self) -> impl Iterator<Item = u16> {
-        self.task.ports.iter().filter_map(|it| it.publish)
+    /// Iterates over the ports in its `publish` keys.
+    pub fn published(&self) -> impl Iterator<Item = PublishedPort> {
+        self.task.ports.iter().flat_map(Port::published)
     }
 
     pub(super) fn publishing_problems(&self) -> Vec<Problem> {
@@ -22,14 +23,28 @@ impl Spec {
         let ports = &self.task.ports;
         for (index, port) in ports.iter().enumerate() {
             let message = match port.publish {
+                None if port.loopback => "needs a 'publish' number for 'loopback'",
                 None => continue,
                 Some(_) if self.job().is_some() => "can only be published by a service",
-                Some(_) if !port.has_tcp() => "needs the protocol tcp to be published",
+                Some(_) if port.loopback && !self.is_member() => {
+                    "needs `private_network: true` for 'loopback': in any other network, other machines \
+                     could reach the port"
+                }
+                Some(_) if port.loopback && (port.host != HostPort::None || port.service != 0) => {
+                    "can't have 'loopback' and a port of the agent or a service port, which other machines \
+                     could reach: remove 'host'"
+                }
                 Some(0) => "must be published on a number from 1 to 65535",
                 Some(number) if ports.iter().any(|it| it.host == HostPort::Fixed(number)) => {
                     "can't have the same number in 'publish' and 'host': remove 'host'"
                 }
-                Some(number) if !numbers.insert(number) => "needs a 'publish' number of its own",
+                Some(_)
+                    if !port
+                        .published()
+                        .all(|it| numbers.insert(it.on_all_agents())) =>
+                {
+                    "needs a 'publish' number of its own"
+                }
                 Some(_) => continue,
             };
             problems.push(Problem::new(format!("ports/{index}"), message));
@@ -46,20 +61,36 @@ impl Spec {
 }
 
 impl Task {
-    /// Iterates over the indexes and keys of its TCP ports. A key identifies a port in all versions of a service: it
+    /// Iterates over the indexes and keys of its ports. A key identifies a port in all versions of a service: it
     /// is the port's name, or else its index.
-    pub fn tcp_ports(&self) -> impl Iterator<Item = (usize, String, &Port)> {
-        let ports = self.ports.iter().enumerate().filter(|(_, it)| it.has_tcp());
-        ports.map(|(index, it)| {
+    pub(crate) fn keyed_ports(&self) -> impl Iterator<Item = (usize, String, &Port)> {
+        self.ports.iter().enumerate().map(|(index, it)| {
             let key = it.name.clone().unwrap_or_else(|| index.to_string());
             (index, key, it)
         })
     }
+
+    /// Iterates over the indexes and keys of its TCP ports.
+    pub fn tcp_ports(&self) -> impl Iterator<Item = (usize, String, &Port)> {
+        self.keyed_ports().filter(|it| it.2.has(Protocol::Tcp))
+    }
 }
 
 impl Port {
-    fn has_tcp(&self) -> bool {
-        self.protocols().any(|it| it == "tcp")
+    pub(crate) fn has(&self, protocol: Protocol) -> bool {
+        self.protocols().any(|it| it == protocol.name())
+    }
+
+    /// Iterates over what its `publish` key opens: a port for each of its protocols.
+    pub fn published(&self) -> impl Iterator<Item = PublishedPort> {
+        let protocols = [Protocol::Tcp, Protocol::Udp].into_iter();
+        protocols.filter(|it| self.has(*it)).filter_map(|protocol| {
+            Some(PublishedPort {
+                number: self.publish?,
+                protocol,
+                is_loopback: self.loopback,
+            })
+        })
     }
 }
 

@@ -251,6 +251,9 @@ pub struct Port {
     /// The port on which the proxy of each agent offers it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub publish: Option<u16>,
+    /// Whether `publish` opens only at 127.0.0.1 of the instance's machine. It then has no host port and no service port.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub loopback: bool,
     /// Whether [`HostPort::Any`] takes the number of the service port if the agent offers it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub wants_service_port: bool,

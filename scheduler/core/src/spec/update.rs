@@ -36,6 +36,13 @@ impl PartialEq for Edition {
     }
 }
 
+impl Port {
+    /// Returns whether the scheduler has yet to give it a service port.
+    pub(crate) const fn needs_service_port(&self) -> bool {
+        self.service == 0 && !self.loopback
+    }
+}
+
 impl Task {
     /// Gives its ports without a service port those of `old` that it doesn't name, in their order.
     pub fn keep_service_ports(&mut self, old: &Self) {
@@ -54,7 +61,7 @@ impl Task {
         let named = Vec::from_iter(self.ports.iter().map(|it| it.service));
         let former = old.ports.iter().map(|it| it.service);
         let former = former.filter(|it| SERVICE_PORTS.contains(it) && !named.contains(it));
-        let open = self.ports.iter_mut().filter(|it| it.service == 0);
+        let open = self.ports.iter_mut().filter(|it| it.needs_service_port());
         for (port, number) in open.zip(former) {
             port.service = number;
         }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Agent, Goal, Instance, NetworkFault, Workload};
 use crate::placement::inner_port;
-use crate::proxy::ConnectFailure;
+use crate::proxy::{ConnectFailure, PublishedPort, local_address};
 use crate::spec::Spec;
 
 /// A number that new users of a service no longer get. It stays open for the tasks that have it.
@@ -24,8 +24,8 @@ pub struct FormerPort {
 pub enum PortFault {
     /// It can't be opened.
     Taken {
-        /// Its number.
-        port: u16,
+        /// The port.
+        port: PublishedPort,
         /// The host and the cause, or the service that has the port.
         reason: String,
     },
@@ -35,12 +35,19 @@ pub enum PortFault {
     ProxySilent(String),
     /// The proxy on this host has as many connections as it may have.
     ProxyFull(String),
+    /// A proxy of release 1.12 still runs, which has no UDP and no loopback ports.
+    ProxyOutdated {
+        /// The port.
+        port: PublishedPort,
+        /// The proxy's host.
+        host: String,
+    },
     /// The private network of its group has a fault.
     Network(NetworkFault),
     /// A proxy can't connect to instances behind it. That is no reason to stop them, since the fault may be the network's.
     Unanswered {
-        /// The published number.
-        port: u16,
+        /// The published port.
+        port: PublishedPort,
         /// The proxy's host.
         host: String,
         /// The addresses of those instances.
@@ -92,6 +99,15 @@ impl Workload {
                 inner_port(task, task.ports.get(port)?, None)?,
             ),
         })
+    }
+
+    /// Returns the entry for the proxies' lists of an instance's port, if that is published on loopback. It has the
+    /// container's address on the bridge, which the agent reports before that in the private network.
+    pub fn loopback_address_of(&self, instance: &Instance, port: usize) -> Option<String> {
+        let port = self.spec_of(instance).task.ports.get(port);
+        let number = port.filter(|it| it.loopback)?.container;
+        let address = authority(instance.addresses.first()?, number);
+        Some(local_address(&address, instance.agent.address()))
     }
 }
 

@@ -64,7 +64,7 @@ fn an_unhealthy_instance_loses_its_requests_to_others_and_keeps_running() {
     assert_eq!(limits.grace_period_seconds, Some(30.0));
     tasks.iter().for_each(|it| check(cluster, it, true, 1));
     cluster.pass(60);
-    let receivers = |cluster: &Cluster| cluster.routing.lists[&8080].len();
+    let receivers = |cluster: &Cluster| cluster.routing.lists[&crate::publishing::tcp(8080)].len();
 
     check(cluster, &tasks[0], false, 2);
     assert_eq!(receivers(cluster), 2);

@@ -27,5 +27,6 @@ mod seeds;
 mod sharing;
 mod spreading;
 mod triggers;
+mod udp_and_loopback;
 mod volume_moves;
 mod volumes;

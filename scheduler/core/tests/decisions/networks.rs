@@ -16,7 +16,7 @@ use crate::cluster::{Cluster, command, job, name, put, service};
 use crate::restored::{adopt_tasks, restore_records};
 use crate::routers::{Router, address};
 
-fn cluster(agents: usize) -> Cluster {
+pub(crate) fn cluster(agents: usize) -> Cluster {
     let mut cluster = Cluster::new(agents);
     let addresses = cluster.free.keys().map(|it| address(it));
     cluster.routers = addresses.map(|it| (it, Router::default())).collect();
@@ -34,7 +34,7 @@ fn private(mut spec: Spec) -> Spec {
 }
 
 /// Returns a member with one instance on an agent, and the private port 5432.
-fn member(command: &str, agent: &str) -> Spec {
+pub(crate) fn member(command: &str, agent: &str) -> Spec {
     let mut spec = private(service(command, 1, |_| {}));
     spec.task.ports.push(Port {
         host: HostPort::None,

@@ -2,7 +2,7 @@
 
 use messages::v1::TaskState;
 use scheduler_core::Input;
-use scheduler_core::proxy::{ConnectFailure, Report};
+use scheduler_core::proxy::{ConnectFailure, PublishedPort, Report};
 use scheduler_core::request::{Change, Request};
 use scheduler_core::spec::{Constraint, EnvValue, Job, Kind, Operator, Port, Spec};
 use scheduler_core::state::{Obstacle, Outcome, PortFault};
@@ -10,6 +10,10 @@ use scheduler_core::state::{Obstacle, Outcome, PortFault};
 use crate::cluster::{Cluster, command, job, name, put, service};
 use crate::gates::{force, task_of};
 use crate::rollouts::checked;
+
+pub(crate) const fn tcp(number: u16) -> PublishedPort {
+    PublishedPort::tcp(number)
+}
 
 pub(crate) fn server(text: &str, publish: Option<u16>, uses: &[&str]) -> Spec {
     let mut spec = service(text, 2, |_| {});
@@ -48,7 +52,7 @@ fn variable(cluster: &Cluster, of: &str, wanted: &str) -> String {
     found.unwrap().value().to_owned()
 }
 
-fn refusal(cluster: &mut Cluster, changes: Vec<Change>) -> String {
+pub(crate) fn refusal(cluster: &mut Cluster, changes: Vec<Change>) -> String {
     let before = cluster.records.clone();
     let refusal = cluster.change(changes).unwrap_err().to_string();
     assert!(cluster.records == before);
@@ -97,9 +101,9 @@ fn a_used_service_starts_first_and_keeps_its_number() {
     serve(&mut cluster, 30, None);
     let routing = &cluster.routing;
     assert_eq!(routing.proxies, before.proxies);
-    assert_eq!(routing.lists[&port].len(), 2);
-    assert_ne!(routing.lists[&port], before.lists[&port]);
-    assert_eq!(routing.lists[&port], routing.lists[&5432]);
+    assert_eq!(routing.lists[&tcp(port)].len(), 2);
+    assert_ne!(routing.lists[&tcp(port)], before.lists[&tcp(port)]);
+    assert_eq!(routing.lists[&tcp(port)], routing.lists[&tcp(5432)]);
 
     let all = ["shop/db", "shop/migrate", "shop/web"].map(|it| Change::Remove(name(it)));
     cluster.change(all.into()).unwrap();
@@ -120,10 +124,10 @@ fn canaries_are_listed_and_no_instance_is_when_it_gets_its_signal() {
     }
     let id = cluster.start(put("web", next));
     serve(&mut cluster, 20, None);
-    assert_eq!(cluster.routing.lists[&8000].len(), 3);
+    assert_eq!(cluster.routing.lists[&tcp(8000)].len(), 3);
     cluster.request(Request::Promote(name("web"))).unwrap();
     let outcome = cluster.finish(&id, |cluster| {
-        let (web, list) = (cluster.workload("web"), &cluster.routing.lists[&8000]);
+        let (web, list) = (cluster.workload("web"), &cluster.routing.lists[&tcp(8000)]);
         assert!(list.len() >= 2);
         for instance in web
             .tasks()
@@ -145,7 +149,10 @@ fn a_port_that_is_taken_on_an_agent_is_shown_and_keeps_its_users_away() {
         .unwrap();
     serve(&mut cluster, 60, Some(&taken));
     let reason = format!("on {taken}, it is taken");
-    let fault = PortFault::Taken { port: 5432, reason };
+    let fault = PortFault::Taken {
+        port: tcp(5432),
+        reason,
+    };
     assert_eq!(cluster.workload("db").port_fault, Some(fault));
     let hosts = cluster.workload("web").tasks().map(|it| &it.agent.host);
     assert_eq!(hosts.filter(|it| **it != taken).count(), 2);
@@ -196,7 +203,7 @@ fn a_circle_names_the_job_that_is_part_of_it() {
 }
 
 fn open_ports(cluster: &Cluster) -> Vec<u16> {
-    cluster.routing.lists.keys().copied().collect()
+    cluster.routing.lists.keys().map(|it| it.number).collect()
 }
 
 #[test]
@@ -209,13 +216,13 @@ fn a_port_without_an_available_instance_leads_to_those_that_may_run() {
     }
     cluster.start(put("db", spec));
     serve(&mut cluster, 20, None);
-    let both = cluster.routing.lists[&5432].clone();
+    let both = cluster.routing.lists[&tcp(5432)].clone();
     cluster.cut_off("a0");
     serve(&mut cluster, 5, None);
-    assert!(matches!(&*cluster.routing.lists[&5432], [only] if only.starts_with("a1:")));
+    assert!(matches!(&*cluster.routing.lists[&tcp(5432)], [only] if only.starts_with("a1:")));
     cluster.sick.extend(cluster.tasks_on("a1"));
     serve(&mut cluster, 5, None);
-    assert_eq!((&cluster.routing.lists[&5432], both.len()), (&both, 2));
+    assert_eq!((&cluster.routing.lists[&tcp(5432)], both.len()), (&both, 2));
 }
 
 #[test]
@@ -223,7 +230,7 @@ fn the_ports_of_a_version_stay_until_its_instances_are_replaced() {
     let cluster = &mut Cluster::new(2);
     cluster.start(put("web", server("old", Some(8000), &[])));
     serve(cluster, 20, None);
-    let before = cluster.routing.lists[&8000].clone();
+    let before = cluster.routing.lists[&tcp(8000)].clone();
     let mut next = server("new", Some(9000), &[]);
     if let Kind::Service(service) = &mut next.kind {
         service.jobs.push(name("migrate"));
@@ -238,7 +245,7 @@ fn the_ports_of_a_version_stay_until_its_instances_are_replaced() {
     );
     serve(cluster, 20, None);
     assert_eq!(
-        (open_ports(cluster), &cluster.routing.lists[&8000]),
+        (open_ports(cluster), &cluster.routing.lists[&tcp(8000)]),
         (vec![8000], &before)
     );
     let taken = refusal(
@@ -270,7 +277,7 @@ fn a_number_that_is_no_longer_published_closes_after_its_last_user() {
         serve(cluster, 30, None);
         cluster.restart_after(std::time::Duration::ZERO);
         serve(cluster, 10, None);
-        assert_eq!(cluster.routing.lists[&before].len(), 2);
+        assert_eq!(cluster.routing.lists[&tcp(before)].len(), 2);
         cluster.start(Change::Restart(name("web")));
         serve(cluster, 30, None);
         let number: u16 = variable(cluster, "web", "DB_PORT").parse().unwrap();
@@ -289,8 +296,8 @@ fn a_faulty_proxy_shows_in_the_status_of_a_service_and_of_its_users() {
     let faults = |it: &Cluster| ["db", "web"].map(|name| it.workload(name).port_fault.clone());
     let (proxy, host) = (proxy_on(cluster, "a0"), || "a0".to_owned());
     let full = Report {
-        ports: [(5432, None)].into(),
-        full: [5432].into(),
+        ports: [(tcp(5432), None)].into(),
+        full: [tcp(5432)].into(),
         ..Report::default()
     };
     for (report, fault) in [
@@ -317,10 +324,10 @@ fn failed_connections_show_in_the_status_and_stop_no_instance() {
     force(cluster, vec![put("db", db), put("web", web)]);
     serve(cluster, 40, None);
     let (routing, launches) = (cluster.routing.clone(), cluster.launched.len());
-    let (both, failure) = (&routing.lists[&5432], ConnectFailure::Refused);
+    let (both, failure) = (&routing.lists[&tcp(5432)], ConnectFailure::Refused);
     let fault = |addresses: &[String]| {
         Some(PortFault::Unanswered {
-            port: 5432,
+            port: tcp(5432),
             host: "a0".to_owned(),
             addresses: addresses.iter().cloned().collect(),
             failure,
@@ -336,8 +343,8 @@ fn failed_connections_show_in_the_status_and_stop_no_instance() {
     ] {
         let failing = failing.iter().map(|it| (it.clone(), failure));
         let report = Report {
-            ports: [(5432, None)].into(),
-            failing: [(5432, failing.collect())].into(),
+            ports: [(tcp(5432), None)].into(),
+            failing: [(tcp(5432), failing.collect())].into(),
             lists: routing.lists.clone(),
             ..Report::default()
         };
@@ -352,7 +359,7 @@ fn failed_connections_show_in_the_status_and_stop_no_instance() {
     }
 }
 
-fn proxy_on(cluster: &Cluster, agent: &str) -> model::TaskId {
+pub(crate) fn proxy_on(cluster: &Cluster, agent: &str) -> model::TaskId {
     let mut all = cluster.routing.proxies.keys();
     let proxy = all.find(|it| cluster.running[it.as_str()].agent_id.value == agent);
     proxy.unwrap().clone()

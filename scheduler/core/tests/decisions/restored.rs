@@ -9,7 +9,7 @@ use scheduler_core::spec::{Job, Spec};
 use scheduler_core::state::{Obstacle, Outcome};
 
 use crate::cluster::{Cluster, job, name, put, service};
-use crate::publishing::{serve, server};
+use crate::publishing::{serve, server, tcp};
 use crate::volumes::database;
 
 pub(crate) fn restore_records(cluster: &mut Cluster, export: Records) {
@@ -251,7 +251,7 @@ fn the_proxies_keep_the_addresses_of_unknown_tasks_until_these_have_ended() {
     cluster.start(put("new", server("new", Some(9000), &[])));
     serve(cluster, 30, None);
     let before = cluster.routing.lists_with(&mut [].into());
-    assert_eq!((before[&8000].len(), before[&9000].len()), (2, 2));
+    assert_eq!((before[&tcp(8000)].len(), before[&tcp(9000)].len()), (2, 2));
     restore(cluster, export);
     let mut inherited = before.clone();
     assert_eq!(cluster.routing.lists_with(&mut inherited), before);
@@ -263,8 +263,8 @@ fn the_proxies_keep_the_addresses_of_unknown_tasks_until_these_have_ended() {
         }
         serve(cluster, 20, None);
         let lists = cluster.routing.lists_with(&mut inherited);
-        assert_eq!(lists[&8000], *cluster.routing.lists[&8000]);
-        assert_eq!(Vec::from_iter(inherited.keys().copied()), ports);
+        assert_eq!(lists[&tcp(8000)], *cluster.routing.lists[&tcp(8000)]);
+        assert_eq!(Vec::from_iter(inherited.keys().map(|it| it.number)), ports);
     }
 }
 
@@ -337,10 +337,10 @@ fn an_adopted_task_keeps_the_number_of_the_service_that_it_uses() {
     serve(cluster, 10, None);
     adopt_tasks(cluster, "web").unwrap();
     serve(cluster, 30, None);
-    assert_eq!(cluster.routing.lists[&given].len(), 2);
+    assert_eq!(cluster.routing.lists[&tcp(given)].len(), 2);
     cluster.start(Change::Restart(name("web")));
     serve(cluster, 30, None);
-    assert!(!cluster.routing.lists.contains_key(&given));
+    assert!(!cluster.routing.lists.contains_key(&tcp(given)));
 }
 
 #[test]

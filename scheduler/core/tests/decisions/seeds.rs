@@ -476,7 +476,10 @@ fn an_adopted_task_keeps_its_requests_beside_one_that_may_have_ended() {
     cluster.away.insert("a1".to_owned());
     restore(cluster, export);
     adopt_tasks(cluster, "web").unwrap();
-    assert_eq!(cluster.routing.lists[&8000].len(), 2);
+    assert_eq!(
+        cluster.routing.lists[&crate::publishing::tcp(8000)].len(),
+        2
+    );
 }
 
 // Seeds 322483 and 322816.

@@ -105,7 +105,9 @@ fn keep_short_form(spec: &mut Spec, old: &Workload, is_same: impl Fn(&str) -> bo
     }
     for port in &mut spec.task.ports {
         let mut former = old.spec().task.ports.iter();
-        port.publish = (former.find(|it| it.name == port.name)).and_then(|it| it.publish);
+        if let Some(former) = former.find(|it| it.name == port.name) {
+            (port.publish, port.loopback) = (former.publish, former.loopback);
+        }
     }
     let network = &old.spec().task.private_network;
     spec.task.private_network.clone_from(network);

@@ -5,6 +5,7 @@ mod doubts;
 pub(crate) mod files;
 mod image_settings;
 mod job;
+mod ports;
 mod private_network;
 mod service;
 mod task;

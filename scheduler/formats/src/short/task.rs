@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 
 use scheduler_core::spec::units::megabytes as size;
 use scheduler_core::spec::{
-    Command, Constraint, Container, Engine, EnvValue, Fetch, HostPort, ImageRules, Network,
-    Operator, Port, Resources, Task, Volume, VolumeSource,
+    Command, Constraint, Container, Engine, EnvValue, Fetch, ImageRules, Network, Operator, Port,
+    Resources, Task, Volume, VolumeSource,
 };
 
 use super::{files, image_settings};
 use crate::constraints;
 use crate::field::{Field, number};
-use crate::marathon::container::{ENGINES, described_port, download, dynamic_port};
+use crate::marathon::container::{ENGINES, download};
 
 pub(super) fn read(field: &Field<'_>, is_service: bool) -> Task {
-    let ports = ports(&field.get("ports").gives("ports"), is_service);
+    let ports = super::ports::read(&field.get("ports").gives("ports"), is_service);
     let volumes = volumes(&field.get("volumes").gives("volumes"));
     let mut constraints = constraints::read(field);
     let spread = field.get("spread").one_or_more();
@@ -236,30 +236,6 @@ fn network(field: &Field<'_>, ports: &[Port]) -> Network {
             Network::Named(name.to_owned())
         }
     }
-}
-
-/// Reads the ports. Each has a name, because Marathon's form of a readiness check needs one.
-fn ports(list: &Field<'_>, is_service: bool) -> Vec<Port> {
-    if !list.is_set() && is_service {
-        return vec![dynamic_port(Some("default".to_owned()))];
-    }
-    let read = |(index, field): (usize, &Field<'_>)| {
-        if !field.value.is_object() {
-            let wanted = "a name such as 'http', or {container: 80}, or {host: 8080}";
-            let is_name = |text: &str| text.starts_with(char::is_alphabetic);
-            return dynamic_port(field.parse(wanted, |it| is_name(it).then(|| it.to_owned())));
-        }
-        let (port, host) = (described_port(field), field.get("host").whole());
-        Port {
-            name: port.name.or_else(|| Some(format!("port{index}"))),
-            host: host.map_or(HostPort::Any, HostPort::Fixed),
-            container: field.get("container").whole().unwrap_or(0),
-            service: host.unwrap_or(0),
-            publish: field.get("publish").whole(),
-            ..port
-        }
-    };
-    list.one_or_more().iter().enumerate().map(read).collect()
 }
 
 fn volumes(list: &Field<'_>) -> Vec<Volume> {

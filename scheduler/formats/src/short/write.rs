@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use scheduler_core::Name;
 use scheduler_core::spec::{
-    Command, Count, Engine, EnvValue, Fetch, HealthCheck, HostPort, Job, Kind, Network, Port,
-    PortRef, Probe, ReadinessCheck, Restart, Service, Spec, Task, Trigger, Volume, VolumeSource,
+    Command, Count, Engine, EnvValue, Fetch, HealthCheck, Job, Kind, Network, PortRef, Probe,
+    ReadinessCheck, Restart, Service, Spec, Task, Trigger, Volume, VolumeSource,
 };
 use serde_json::{Value, json};
 
@@ -112,7 +112,7 @@ fn task(task: &Task) -> Value {
             Network::Bridge => "bridge",
             Network::Named(name) => name,
         },
-        "ports": Value::from_iter(task.ports.iter().map(port)),
+        "ports": Value::from_iter(task.ports.iter().map(super::ports::write)),
         "volumes": Value::from_iter(task.volumes.iter().filter_map(|it| volume(it, task))),
         "constraints": Value::from_iter(constraints),
         "kill_grace": task.kill_grace.map(time),
@@ -122,20 +122,6 @@ fn task(task: &Task) -> Value {
 fn fetch(it: &Fetch) -> Value {
     let (extract, executable) = (it.extract, it.executable);
     json!({"uri": it.uri, "path": it.destination, "extract": extract, "executable": executable, "cache": it.cache})
-}
-
-fn port(it: &Port) -> Value {
-    json!({
-        "name": it.name,
-        "protocol": it.protocol,
-        "labels": it.labels,
-        "publish": it.publish,
-        "container": (it.container != 0).then_some(it.container),
-        "host": match it.host {
-            HostPort::Fixed(port) => Some(port),
-            HostPort::Any | HostPort::None => None,
-        },
-    })
 }
 
 /// Writes a volume. The mount of a persistent one at an absolute path is part of that one.

@@ -1,9 +1,17 @@
-//! The addresses of a service's single instances.
+//! The addresses of a service's single instances, and its published ports.
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::TaskId;
 use scheduler_core::Timestamp;
-use scheduler_core::state::{Instance, Phase, Workload};
+use scheduler_core::proxy::{Protocol, PublishedPort};
+use scheduler_core::state::{Goal, Instance, Phase, Workload};
 use serde::{Deserialize, Serialize};
+
+use super::Status;
+
+/// Maximum number of machines that are named for a loopback port.
+const MAX_HOSTS: usize = 5;
 
 /// The addresses of an instance that runs.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -49,18 +57,48 @@ impl InstanceAddresses {
     }
 }
 
-/// Returns the ports on which the proxies offer a service.
-pub(super) fn published(workload: &Workload) -> Vec<u16> {
+/// Returns the numbers on which all agents offer a service with this protocol.
+pub(super) fn published(workload: &Workload, protocol: Protocol) -> Vec<u16> {
     let own = workload.publishing_specs().flat_map(|it| it.published());
-    let used = workload
-        .used_ports
-        .values()
-        .chain(workload.former_ports.keys());
-    let mut ports = Vec::new();
-    for port in own.chain(used.copied()) {
-        if !ports.contains(&port) {
-            ports.push(port);
+    let used = workload.used_ports.values();
+    let used = used.chain(workload.former_ports.keys());
+    let all = own.chain(used.copied().map(PublishedPort::tcp));
+    let mut numbers = Vec::new();
+    for port in all.filter(|it| it.protocol == protocol && !it.is_loopback) {
+        if !numbers.contains(&port.number) {
+            numbers.push(port.number);
         }
     }
-    ports
+    numbers
+}
+
+/// Returns each loopback port of a service with the machines on which it answers.
+pub(super) fn loopback(workload: &Workload) -> Vec<String> {
+    let mut hosts = BTreeMap::<_, BTreeSet<_>>::new();
+    let running = workload.tasks().filter(|it| it.phase == Phase::Running);
+    for instance in running.filter(|it| it.goal == Goal::Run) {
+        let ports = workload.spec_of(instance).published();
+        for port in ports.filter(|it| it.is_loopback) {
+            hosts.entry(port).or_default().insert(&*instance.agent.host);
+        }
+    }
+    let describe = |(port, hosts): (PublishedPort, BTreeSet<&str>)| {
+        let mut shown: Vec<_> = hosts.iter().copied().take(MAX_HOSTS).collect();
+        shown.extend((hosts.len() > MAX_HOSTS).then_some("…"));
+        format!("{port} on {}", shown.join(", "))
+    };
+    hosts.into_iter().map(describe).collect()
+}
+
+impl Status {
+    /// Returns the words for all its published ports, such as `port 53, 53/udp of every agent`.
+    pub fn published_text(&self) -> Option<String> {
+        let tcp = self.published.iter().map(u16::to_string);
+        let udp = self.published_udp.iter().map(|it| format!("{it}/udp"));
+        let ports: Vec<_> = tcp.chain(udp).collect();
+        let everywhere = format!("port {} of every agent", ports.join(", "));
+        let everywhere = (!ports.is_empty()).then_some(everywhere);
+        let all: Vec<_> = everywhere.iter().chain(&self.loopback).cloned().collect();
+        (!all.is_empty()).then(|| all.join("; "))
+    }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use scheduler_core::Timestamp;
-use scheduler_core::proxy::ConnectFailure;
+use scheduler_core::proxy::{ConnectFailure, split_address};
 use scheduler_core::state::{Instance, PortFault, Workload};
 
 /// Time after a task's start in which a refused connection may only mean that a program is not ready yet.
@@ -25,7 +25,11 @@ pub(super) fn needs_attention(workload: &Workload, fault: &PortFault, now: Times
 pub(super) fn has_dead_port(workload: &Workload) -> bool {
     matches!(
         workload.port_fault,
-        Some(PortFault::Taken { .. } | PortFault::Unanswered { .. })
+        Some(
+            PortFault::Taken { .. }
+                | PortFault::ProxyOutdated { .. }
+                | PortFault::Unanswered { .. }
+        )
     )
 }
 
@@ -34,7 +38,10 @@ pub(super) fn is_unanswered(workload: &Workload, instance: &Instance) -> bool {
     let Some(PortFault::Unanswered { addresses, .. }) = &workload.port_fault else {
         return false;
     };
-    let mut own = (0..instance.ports.len()).filter_map(|it| workload.address_of(instance, it));
+    let mut own = (0..instance.ports.len()).filter_map(|port| {
+        let local = workload.loopback_address_of(instance, port);
+        local.or_else(|| workload.address_of(instance, port))
+    });
     own.any(|it| addresses.contains(&it))
 }
 
@@ -46,6 +53,9 @@ pub(super) fn summary(fault: &PortFault) -> String {
             format!("the proxy on {host} doesn't answer, and may be out of date")
         }
         PortFault::ProxyFull(host) => format!("the proxy on {host} is full"),
+        PortFault::ProxyOutdated { port, host } => {
+            format!("port {port} is not published: the proxy on {host} is of release 1.12")
+        }
         PortFault::Network(fault) => super::network_faults::summary(fault),
         PortFault::Unanswered {
             port,
@@ -53,7 +63,7 @@ pub(super) fn summary(fault: &PortFault) -> String {
             addresses,
             failure,
         } => {
-            let first = addresses.first().map_or("", String::as_str);
+            let first = addresses.first().map_or("", |it| split_address(it).0);
             let result = match failure {
                 ConnectFailure::Refused => "refuses connections",
                 ConnectFailure::Silent => "doesn't answer",
@@ -69,10 +79,7 @@ pub(super) fn summary(fault: &PortFault) -> String {
 
 pub(super) fn advice(fault: &PortFault) -> String {
     match fault {
-        PortFault::Taken {
-            port: port @ ..1024,
-            ..
-        } => format!(
+        PortFault::Taken { port, .. } if port.number < 1024 => format!(
             "Port {port} must be free, and the proxy needs the privilege for it: see \"Ports 80 and 443\" in \
              docs/run/load-balancers.md. Or choose a number from 1024."
         ),
@@ -82,6 +89,9 @@ pub(super) fn advice(fault: &PortFault) -> String {
         }
         PortFault::ProxySilent(host) => format!(
             "The scheduler must reach the proxy on {host}. `mesos addresses mesos-proxy --all` lists its port."
+        ),
+        PortFault::ProxyOutdated { host, .. } => format!(
+            "UDP and loopback ports need a newer proxy: upgrade {host}, and run `mesos restart mesos-proxy`."
         ),
         PortFault::Network(fault) => super::network_faults::advice(fault),
         PortFault::ProxyFull(host) => {
@@ -94,6 +104,9 @@ pub(super) fn advice(fault: &PortFault) -> String {
         } => format!(
             "The program behind port {port} must listen on the number in `container`, or else on $PORT0, and not only \
              on 127.0.0.1. If it does, see docs/operate/firewalls.md."
+        ),
+        PortFault::Unanswered { port, host, .. } if port.is_loopback => format!(
+            "The firewall of {host} must let the machine itself reach its containers: see docs/operate/firewalls.md."
         ),
         PortFault::Unanswered { host, .. } => format!(
             "The proxy on {host} must reach the ports of tasks on all agents: see docs/operate/firewalls.md."

@@ -84,3 +84,18 @@ fn a_neighbour_without_the_key_gets_a_warning() {
     assert_eq!(warnings("service: shop/cache\nprivate_network: false"), 0);
     assert_eq!(warnings("service: blog/cache"), 0);
 }
+
+#[test]
+fn a_loopback_port_stays_off_the_agent_also_after_an_update_in_marathons_form() {
+    let ports = "[{publish: 53, loopback: true}, {publish: 53, protocol: udp, loopback: true}]";
+    let text = format!("service: shop/dns\nimage: dns\nports: {ports}\n");
+    assert!(mistakes(&text).contains("needs `private_network: true`"));
+    let dns = workload(&format!("{text}private_network: true"));
+    assert!(difference::is_short_form(dns.spec()));
+    let updated = marathon::read_update(&dns, &json!({"instances": 2})).unwrap();
+    for spec in [dns.spec(), &updated.workloads[0].spec] {
+        let published: Vec<_> = spec.published().map(|it| it.to_string()).collect();
+        assert_eq!(published, ["127.0.0.1:53", "127.0.0.1:53/udp"]);
+        assert!(spec.task.ports.iter().all(|it| it.host == HostPort::None));
+    }
+}

@@ -137,7 +137,7 @@ fn a_port_that_does_not_answer_is_not_healthy() {
     };
     assert_eq!(status(&web, 30).summary, "1/1, healthy");
     web.port_fault = Some(PortFault::Unanswered {
-        port: 8000,
+        port: scheduler_core::proxy::PublishedPort::tcp(8000),
         host: "other".to_owned(),
         addresses: ["node:31000".to_owned()].into(),
         failure: ConnectFailure::Refused,

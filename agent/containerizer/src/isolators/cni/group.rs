@@ -222,6 +222,7 @@ impl Groups {
             _ => return Err(refuse("network_infos names it twice; remove one entry")),
         };
         let published = rules::published_ports(requests).map_err(|it| refuse(&it))?;
+        let machine_ports = rules::machine_ports(requests).map_err(|it| refuse(&it))?;
         self.machine
             .check_programs()
             .map_err(|it| refuse(&it.to_string()))?;
@@ -250,6 +251,7 @@ impl Groups {
             address,
             hostname: hostname.to_owned(),
             published,
+            machine_ports,
             folder: folder.to_owned(),
         }))
     }
@@ -305,6 +307,15 @@ impl Groups {
         let state = self.state();
         let list = state.lists.get(&member.network);
         list.map_or(Ok(()), |it| member.write_hosts(&it))
+    }
+
+    /// Opens a member's loopback ports to this machine, which has the address `gateway` on the member's bridge.
+    pub(super) async fn admit_machine(
+        &self,
+        member: &Member,
+        gateway: Option<std::net::IpAddr>,
+    ) -> Result<(), IsolatorError> {
+        member.admit_machine(&self.machine.tools, gateway).await
     }
 
     /// Takes the container with this folder out of its group's network, if it is in one. The last removes the router.

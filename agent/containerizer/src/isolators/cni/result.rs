@@ -12,6 +12,8 @@ use super::config::Object;
 #[derive(Debug, Default)]
 pub(super) struct Addressing {
     pub(super) addresses: Vec<IpAddr>,
+    /// The gateway of the first address. On a bridge, that is the machine's own address.
+    pub(super) gateway: Option<IpAddr>,
     pub(super) dns: NetworkDns,
 }
 
@@ -29,15 +31,16 @@ struct Address {
     /// An address with the length of its prefix, such as `10.0.0.2/24`.
     #[serde(alias = "ip")]
     address: String,
+    gateway: Option<String>,
 }
 
 impl Addressing {
     pub(super) fn parse(result: &Value) -> Result<Self, String> {
         let printed = Printed::deserialize(result);
         let printed = printed.map_err(|error| format!("a plugin's result is invalid: {error}"))?;
-        let mut addresses = Vec::new();
+        let (mut addresses, mut gateways) = (Vec::new(), Vec::new());
         let given = printed.ips.into_iter().flatten();
-        for Address { address } in given.chain(printed.ip4).chain(printed.ip6) {
+        for Address { address, gateway } in given.chain(printed.ip4).chain(printed.ip6) {
             let parsed = address
                 .split('/')
                 .next()
@@ -47,6 +50,7 @@ impl Addressing {
                 .map_err(|_| format!("a plugin's result has the invalid address '{address}'"))?;
             if !parsed.is_loopback() && !addresses.contains(&parsed) {
                 addresses.push(parsed);
+                gateways.push(gateway.and_then(|it| it.parse().ok()));
             }
         }
         let mut dns = printed.dns.unwrap_or_default();
@@ -54,7 +58,12 @@ impl Addressing {
         dns.retain(|_, part| !part.is_null());
         let dns = NetworkDns::deserialize(Value::Object(dns));
         let dns = dns.map_err(|error| format!("'dns' in a plugin's result is invalid: {error}"))?;
-        Ok(Self { addresses, dns })
+        let gateway = gateways.first().copied().flatten();
+        Ok(Self {
+            addresses,
+            gateway,
+            dns,
+        })
     }
 }
 

@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use group_network::probe::{self, TUNNEL_PORTS};
+
 use super::{Admission, Edits, invalid};
+use crate::proxy::{Protocol, PublishedPort};
 use crate::request::{Change, Refusal};
 use crate::scheduler::handle::proxies;
 use crate::spec::Spec;
@@ -70,11 +73,18 @@ impl Admission<'_> {
     /// Refuses the port of a daemon, unless the service has it already and so must stay changeable.
     fn check_reserved_ports(&self, name: &Name, spec: &Spec) -> Result<(), Refusal> {
         let config = &self.settings.config().proxy;
-        for (number, _) in config.numbers(spec) {
-            if config.reserved_ports.contains(&number) && self.ports.owner(number) != Some(name) {
-                let message = format!(
-                    "can't be published on {number}, the port of one of the cluster's daemons: choose another number"
-                );
+        for (port, _) in config.numbers(spec) {
+            let (first, last) = (probe::PORT, *TUNNEL_PORTS.end());
+            let owner = if port.protocol == Protocol::Udp && (first..=last).contains(&port.number) {
+                format!("since the tunnels of private networks have UDP ports {first} to {last}")
+            } else if config.reserved_ports.contains(&port.number) {
+                "the port of one of the cluster's daemons".to_owned()
+            } else {
+                continue;
+            };
+            if self.ports.owner(port) != Some(name) {
+                let message =
+                    format!("can't be published on {port}, {owner}: choose another number");
                 return Err(invalid(name, "ports", message));
             }
         }
@@ -88,8 +98,8 @@ impl Admission<'_> {
             Some(spec) if spec.job().is_some() => Some("which is a job: `after` waits for a job"),
             Some(spec) if spec.task.tcp_ports().next().is_none() => Some("which has no TCP port"),
             Some(spec) if spec.task.open_ports().next().is_none() => Some(
-                "which is in a private network and publishes no port: give both `private_network: true` in one \
-                 group, or publish its port",
+                "which is in a private network and publishes no port on all agents: give both \
+                 `private_network: true` in one group, or publish its port",
             ),
             Some(_) if protect_proxy(self.store, service).is_err() => Some("which is the proxy"),
             Some(_) => None,
@@ -128,21 +138,23 @@ impl Admission<'_> {
         for service in self.store.services() {
             let name = &service.name;
             if edits.spec(self.store, name).is_some() {
-                owners.extend(service.used_ports.values().map(|it| (*it, name)));
-                owners.extend(service.former_ports.keys().map(|it| (*it, name)));
+                let numbers = service.used_ports.values();
+                let numbers = numbers.chain(service.former_ports.keys());
+                owners.extend(numbers.map(|it| (PublishedPort::tcp(*it), name)));
             }
             if !edits.workloads.contains_key(name) {
                 let specs = service.publishing_specs().chain([service.spec()]);
                 let numbers = specs.flat_map(|it| self.settings.config().proxy.numbers(it));
-                owners.extend(numbers.map(|(number, _)| (number, name)));
+                owners.extend(numbers.map(|(port, _)| (port.on_all_agents(), name)));
             }
         }
         for (name, next) in &edits.workloads {
             let ports = next.iter().flat_map(|it| &it.spec.task.ports).enumerate();
-            for (index, number) in ports.filter_map(|(index, it)| Some((index, it.publish?))) {
-                if let Some(other) = owners.insert(number, name).filter(|it| *it != name) {
-                    let message =
-                        format!("can't be published on {number}: '{other}' has that port");
+            let published = ports.flat_map(|(index, it)| it.published().map(move |it| (index, it)));
+            for (index, port) in published {
+                let former = owners.insert(port.on_all_agents(), name);
+                if let Some(other) = former.filter(|it| *it != name) {
+                    let message = format!("can't be published on {port}: '{other}' has that port");
                     return Err(invalid(name, &format!("ports/{index}"), message));
                 }
             }

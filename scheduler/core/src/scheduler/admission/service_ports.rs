@@ -35,7 +35,8 @@ impl Admission<'_> {
         if let Some(old) = self.store.workload(name) {
             spec.task.keep_service_ports(&old.spec().task);
         }
-        for port in spec.task.ports.iter_mut().filter(|it| it.service == 0) {
+        let ports = spec.task.ports.iter_mut();
+        for port in ports.filter(|it| it.needs_service_port()) {
             port.service = self.free_service_port(&edits.ports).ok_or_else(|| {
                 Refusal::Limit(format!("all service ports in {SERVICE_PORTS:?} are taken"))
             })?;

@@ -10,7 +10,7 @@ use crate::placement::{
     Allotment, Room, TaskParts, Variables, member_variables, task_group, task_info, variable_name,
 };
 use crate::plan::Launch;
-use crate::proxy::Reports;
+use crate::proxy::{PublishedPort, Reports};
 use crate::scheduler::Turn;
 use crate::scheduler::parts::{Ports, Routers, Settings, Store};
 use crate::spec::{PodContainer, Spec, variable_prefix};
@@ -258,7 +258,7 @@ pub(super) fn check_reach(
     for used in spec.proxied_uses(name) {
         let ports = &store.workload(used).ok_or(Shortage::Proxy)?.used_ports;
         let is_reachable = proxies.host(agent, &spec.task.network).is_some();
-        let is_open = |port: &u16| proxies.is_listening(agent, *port);
+        let is_open = |port: &u16| proxies.is_listening(agent, PublishedPort::tcp(*port));
         if ports.is_empty() || !is_reachable || !ports.values().all(is_open) {
             return Err(Shortage::Proxy);
         }

@@ -74,7 +74,8 @@ pub(crate) fn definition(store: &Store, settings: &Settings, ports: &Ports) -> S
 fn user<'a>(store: &Store, config: &'a ProxyConfig, ports: &Ports) -> Option<&'a str> {
     let user = config.user.as_deref()?;
     let has_user = service(store).is_some_and(|it| it.spec().task.user.is_some());
-    let has_low_port = ports.owners().range(proxy::SYSTEM_PORTS).next().is_some();
+    let lowest = ports.owners().keys().next();
+    let has_low_port = lowest.is_some_and(|it| proxy::SYSTEM_PORTS.contains(&it.number));
     (!config.is_user_on_demand || has_user || has_low_port).then_some(user)
 }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::Name;
+use crate::proxy::PublishedPort;
 use crate::request::AdoptedTask;
 use crate::scheduler::parts::{Ports, Store};
 use crate::spec::{SERVICE_PORTS, stable_hash};
@@ -18,7 +19,11 @@ pub(crate) fn assign(store: &mut Store, ports: &Ports, name: &Name) {
     if !service.is_removed && store.users_of(name).next().is_some() {
         let was_published = |number: &u16| {
             let mut all = service.revisions.values();
-            all.any(|it| it.spec.published().any(|it| it == *number))
+            all.any(|it| {
+                it.spec
+                    .published()
+                    .any(|it| it == PublishedPort::tcp(*number))
+            })
         };
         for (_, key, port) in service.serving_spec().task.open_ports() {
             let kept = service.used_ports.get(&key).copied();
@@ -71,7 +76,7 @@ fn candidates(store: &Store, service: &Name) -> impl Iterator<Item = u16> + use<
 pub(super) fn keep_open(store: &mut Store, ports: &Ports, task: &AdoptedTask) {
     for used in &task.used_ports {
         let is_free = ports
-            .owner(used.number)
+            .owner(PublishedPort::tcp(used.number))
             .is_none_or(|it| *it == used.service);
         if is_free && let Some(service) = store.edit(&used.service) {
             let (key, users) = (used.key.clone(), BTreeSet::new());

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use model::TaskId;
 
 use super::Store;
-use crate::proxy::{Kept, Report, Reports, Routing};
+use crate::proxy::{Kept, PublishedPort, Report, Reports, Routing};
 use crate::scheduler::{Changed, ClockStep};
 use crate::state::{Goal, Instance, Phase, Restored, State, Workload};
 use crate::{Name, Timestamp, proxy};
@@ -18,9 +18,9 @@ use crate::{Name, Timestamp, proxy};
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Ports {
     /// The service behind each published port. `routing` has a list for exactly these ports.
-    owners: BTreeMap<u16, Name>,
+    owners: BTreeMap<PublishedPort, Name>,
     /// The published ports of each service.
-    by_owner: BTreeMap<Name, Vec<u16>>,
+    by_owner: BTreeMap<Name, Vec<PublishedPort>>,
     routing: Routing,
     /// Whether `routing` has changed since it was last sent to the proxies.
     is_unsent: bool,
@@ -36,17 +36,23 @@ impl Ports {
         ports
     }
 
-    pub(crate) fn owners(&self) -> &BTreeMap<u16, Name> {
+    pub(crate) fn owners(&self) -> &BTreeMap<PublishedPort, Name> {
         &self.owners
     }
 
-    pub(crate) fn owner(&self, port: u16) -> Option<&Name> {
+    pub(crate) fn owner(&self, port: PublishedPort) -> Option<&Name> {
         self.owners.get(&port)
     }
 
-    /// Returns whether a number is neither a service port nor a published one.
-    pub(crate) fn is_free(&self, port: u16, store: &Store) -> bool {
-        !self.owners.contains_key(&port) && !store.service_ports().contains_key(&port)
+    /// Returns whether a TCP number is neither a service port nor a published one.
+    pub(crate) fn is_free(&self, number: u16, store: &Store) -> bool {
+        let is_published = |is_loopback| {
+            self.owners.contains_key(&PublishedPort {
+                is_loopback,
+                ..PublishedPort::tcp(number)
+            })
+        };
+        !is_published(false) && !is_published(true) && !store.service_ports().contains_key(&number)
     }
 
     pub(crate) fn reports(&self) -> &Reports {
@@ -54,7 +60,11 @@ impl Ports {
     }
 
     /// Sets the addresses behind a service's ports.
-    pub(crate) fn set_routes(&mut self, name: &Name, routes: BTreeMap<u16, Arc<[String]>>) {
+    pub(crate) fn set_routes(
+        &mut self,
+        name: &Name,
+        routes: BTreeMap<PublishedPort, Arc<[String]>>,
+    ) {
         let before = self.by_owner.remove(name).unwrap_or_default();
         for port in before.iter().filter(|it| !routes.contains_key(it)) {
             self.owners.remove(port);

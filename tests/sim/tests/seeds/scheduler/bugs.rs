@@ -71,7 +71,7 @@ const BUGS: &[Planted] = planted![
 ];
 
 /// Sets a value in each definition that has it.
-fn misread(seam: Seam<'_>, pointer: &str, value: &Value) -> Fate {
+pub(super) fn misread(seam: Seam<'_>, pointer: &str, value: &Value) -> Fate {
     if let Seam::Request(request) = seam {
         let definitions = request.body.as_array_mut().into_iter().flatten();
         for field in definitions.filter_map(|it| it.pointer_mut(pointer)) {

@@ -1,6 +1,7 @@
 //! The executor of one instance. It runs a [`Program`] without a process, answers checks on the
 //! task's port, and runs the agent's health check as the real executors do.
 
+use std::net::Ipv4Addr;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 use std::time::Duration;
@@ -54,6 +55,7 @@ pub fn start(agent: usize, launch: Launch, node: &Node, site: Site, observer: Ob
         updates: 0,
         subject: None,
         is_proxy: false,
+        bridge_address: None,
         server: None,
         is_healthy: None,
         failures: 0,
@@ -61,6 +63,21 @@ pub fn start(agent: usize, launch: Launch, node: &Node, site: Site, observer: Ob
     };
     node.spawn(container.to_string().as_str(), executor, Placement::Here)
         .expect("container ids are unique");
+}
+
+/// Returns the status of a container with this address. The agent's own has none, since no plugin runs.
+fn on_bridge(address: Ipv4Addr) -> v1::ContainerStatus {
+    let address = v1::network_info::IpAddress {
+        ip_address: Some(address.to_string()),
+        protocol: None,
+    };
+    v1::ContainerStatus {
+        network_infos: vec![v1::NetworkInfo {
+            ip_addresses: vec![address],
+            ..Default::default()
+        }],
+        ..Default::default()
+    }
 }
 
 struct Executor {
@@ -79,6 +96,8 @@ struct Executor {
     subject: Option<Subject>,
     /// Whether it runs a proxy that has not ended.
     is_proxy: bool,
+    /// The address of its container, if a loopback port leads there.
+    bridge_address: Option<Ipv4Addr>,
     server: Option<AbortHandle>,
     /// The result of the agent's last check that counts.
     is_healthy: Option<bool>,
@@ -149,6 +168,7 @@ impl Executor {
             state: self.state.into(),
             healthy: self.is_healthy.filter(|_| task == 0),
             reason: reason.map(Into::into),
+            container_status: self.bridge_address.map(on_bridge),
             ..TaskStatus::default()
         };
         if self.vouches_for_exit && self.state == TaskState::TaskFinished {
@@ -202,6 +222,11 @@ impl Executor {
             self.tasks.push(task.task_id.clone());
         }
         let task = &tasks[0];
+        let networks = task.container.iter().flat_map(|it| &it.network_infos);
+        if networks.flat_map(group_network::machine_ports).count() > 0 {
+            let [high, low] = facts::bridge_number(&(&task.task_id).into()).to_be_bytes();
+            self.bridge_address = Some(Ipv4Addr::new(10, 231, high, low));
+        }
         if let Some(time) = rivals::task_time(task) {
             self.say(TaskState::TaskRunning, context);
             return Self::say_after(time, TaskState::TaskFinished, context);

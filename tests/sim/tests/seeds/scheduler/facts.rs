@@ -7,11 +7,12 @@ use group_network::{GroupName, List};
 use messages::v1::{Resource, TaskInfo};
 use model::Resources;
 use model::ids::{AgentId, TaskId};
+use scheduler_core::proxy::PublishedPort;
 
 use super::workloads::{PERIOD, Program, Settings};
 use crate::faults;
 
-/// The number of an agent, and a port there.
+/// The number of an agent, and a port there or the [`bridge_number`] of a container.
 pub type Address = (usize, u16);
 
 #[derive(Debug, Clone)]
@@ -88,7 +89,7 @@ pub enum Fact {
     ProxyStarted(TaskId, usize),
     ProxyEnded(TaskId),
     /// A proxy has taken new lists.
-    Routed(TaskId, BTreeMap<u16, Vec<Address>>),
+    Routed(TaskId, BTreeMap<PublishedPort, Vec<Address>>),
     /// An agent has taken a group's list, or has dropped it.
     Listed(usize, GroupName, Option<List>),
     /// The operator has copied the scheduler's state.
@@ -183,6 +184,12 @@ pub fn variable<'a>(task: &'a TaskInfo, name: &str) -> Option<&'a str> {
 
 pub fn port(task: &TaskInfo) -> Option<u16> {
     variable(task, "PORT0")?.parse().ok()
+}
+
+/// Returns the last two bytes of a task's address on its agent's bridge.
+pub fn bridge_number(task: &TaskId) -> u16 {
+    let step = |hash: u16, byte: u8| hash.wrapping_mul(251).wrapping_add(byte.into());
+    task.as_str().bytes().fold(0, step)
 }
 
 /// Returns the program of a task. A proxy has none.

@@ -13,6 +13,7 @@ mod networks;
 mod operator;
 mod order;
 mod plan;
+mod ports;
 mod proxy;
 mod resuming;
 mod rivals;

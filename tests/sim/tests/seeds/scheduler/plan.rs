@@ -4,6 +4,7 @@ mod late_work;
 mod moving;
 mod networks;
 mod order;
+mod ports;
 mod resuming;
 mod sharing;
 
@@ -546,6 +547,7 @@ fn service(form: Form, layout: Layout, checks: Checks) -> Service {
         job: None,
         canary: 0,
         publish: Publish::None,
+        protocol: scheduler_core::proxy::Protocol::Tcp,
         uses: false,
         is_private: false,
     }

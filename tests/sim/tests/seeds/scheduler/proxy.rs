@@ -2,13 +2,16 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::rc::Rc;
 use std::time::Duration;
 
 use messages::v1::TaskInfo;
 use model::ids::TaskId;
 use scheduler::proxy::{Control, Lists, Table};
-use scheduler_core::proxy::{KEY_VARIABLE, Report};
+use scheduler_core::proxy::{
+    IP_VARIABLE, KEY_VARIABLE, PublishedPort, Report, is_for_machine, split_address,
+};
 use tokio::io::BufReader;
 use tokio::task::JoinSet;
 use turmoil::net::TcpListener;
@@ -20,6 +23,7 @@ use crate::observer::Observer;
 
 struct Ports {
     task: TaskId,
+    machine: String,
     lists: RefCell<Lists>,
     observer: Observer,
 }
@@ -29,9 +33,13 @@ impl Table for Ports {
         self.lists.borrow().clone()
     }
 
-    fn replace(&self, lists: Lists) {
-        let parse =
-            |(port, all): (&u16, &Vec<String>)| (*port, all.iter().map(|it| address(it)).collect());
+    fn replace(&self, mut lists: Lists) {
+        for list in lists.values_mut() {
+            list.retain(|it| is_for_machine(it, &self.machine));
+        }
+        let parse = |(port, all): (&PublishedPort, &Vec<String>)| {
+            (*port, all.iter().map(|it| address(it)).collect())
+        };
         let parsed = BTreeMap::from_iter(lists.iter().map(parse));
         self.lists.replace(lists);
         let fact = Fact::Routed(self.task.clone(), parsed);
@@ -52,9 +60,14 @@ impl Table for Ports {
 
 fn address(text: &str) -> Address {
     // The scheduler uses the name of an agent whose IP address the master doesn't know.
-    let (host, port) = text.rsplit_once(':').expect("this is an address");
-    let host = turmoil::reverse_lookup(turmoil::lookup(host)).expect("this is a host");
-    let agent = faults::agent_number(&host).expect("this is an agent");
+    let (address, machine) = split_address(text);
+    let (host, port) = address.rsplit_once(':').expect("this is an address");
+    let name = turmoil::reverse_lookup(turmoil::lookup(machine.unwrap_or(host)));
+    let agent = faults::agent_number(&name.expect("this is a host")).expect("this is an agent");
+    if machine.is_some() {
+        let ip: Ipv4Addr = host.parse().expect("this is a container's address");
+        return (agent, ip.to_bits() as u16);
+    }
     (agent, port.parse().expect("this is a port"))
 }
 
@@ -75,6 +88,7 @@ pub async fn run(task: TaskInfo, observer: Observer) -> Option<()> {
     let key = key.secret.as_ref()?.value.as_ref()?.data.to_vec();
     let ports = Ports {
         task: (&task.task_id).into(),
+        machine: facts::variable(&task, IP_VARIABLE)?.to_owned(),
         lists: RefCell::default(),
         observer,
     };

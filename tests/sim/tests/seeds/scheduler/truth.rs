@@ -10,6 +10,7 @@ use master_core::Snapshot;
 use messages::v1::TaskState;
 use model::ids::{AgentId, TaskId};
 use model::task_state::TaskStateExt as _;
+use scheduler_core::proxy::PublishedPort;
 
 use super::facts::{Address, Change, Fact, Launch};
 use super::plan::{Part, Plan};
@@ -113,7 +114,7 @@ pub struct Proxy {
     pub started: Duration,
     /// The last time at which the master gave its agent up.
     pub lost: Option<Duration>,
-    pub lists: BTreeMap<u16, Vec<Address>>,
+    pub lists: BTreeMap<PublishedPort, Vec<Address>>,
 }
 
 #[derive(Debug)]

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use scheduler_core::proxy::{Protocol, PublishedPort};
 use serde_json::{Value, json};
 
 /// Time between two checks.
@@ -39,9 +40,12 @@ pub struct Service {
     /// Number of instances that a new version has until its promotion. 0 if it needs none.
     pub canary: usize,
     pub publish: Publish,
+    /// The protocol of the requests to its published port.
+    pub protocol: Protocol,
     /// Whether it names the service in `after` by `uses`, and so needs its port.
     pub uses: bool,
     /// Whether it is in its group's private network.
+    /// It then publishes only on loopback.
     pub is_private: bool,
 }
 
@@ -217,14 +221,19 @@ impl Service {
         )
     }
 
-    /// Returns the number that a version publishes.
-    pub fn published(&self, program: Program) -> Option<u16> {
+    /// Returns the port that a version publishes.
+    pub fn published(&self, program: Program) -> Option<PublishedPort> {
         let first = 8000 + 2 * u16::try_from(program.workload).ok()?;
-        match self.publish {
-            Publish::None => None,
-            Publish::Fixed => Some(first),
-            Publish::Changing => Some(first + u16::from(program.generation.is_multiple_of(2))),
-        }
+        let number = match self.publish {
+            Publish::None => return None,
+            Publish::Fixed => first,
+            Publish::Changing => first + u16::from(program.generation.is_multiple_of(2)),
+        };
+        Some(PublishedPort {
+            number,
+            protocol: self.protocol,
+            is_loopback: self.is_private,
+        })
     }
 
     fn cpus(&self, settings: &Settings) -> f64 {
@@ -257,12 +266,20 @@ impl Service {
         if self.checks == Checks::AgentAndReadiness {
             it["ready"] = json!({"path": "/", "interval": interval, "timeout": 2});
         }
-        if let Some(number) = self.published(settings.program) {
-            it["ports"] = json!([{"publish": number}]);
-        }
         if self.is_private {
             it["private_network"] = json!(true);
             it["ports"] = json!([{"container": 80}]);
+        }
+        if let Some(port) = self.published(settings.program) {
+            let mut entry = json!({"publish": port.number});
+            if port.protocol == Protocol::Udp {
+                // Checks and `uses` need TCP.
+                entry["protocol"] = json!("udp,tcp");
+            }
+            if port.is_loopback {
+                (entry["container"], entry["loopback"]) = (json!(80), json!(true));
+            }
+            it["ports"] = json!([entry]);
         }
         if let Some(used) = self.after.filter(|_| self.uses) {
             it["uses"] = json!([name(used)]);

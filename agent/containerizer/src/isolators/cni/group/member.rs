@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Read as _};
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
@@ -35,6 +35,9 @@ pub(in super::super) struct Member {
     /// The ports that can be reached from outside the group. Only known while it joins.
     #[serde(skip)]
     pub(super) published: BTreeSet<Port>,
+    /// The ports that only its own machine can reach. Only known while it joins.
+    #[serde(skip)]
+    pub(super) machine_ports: BTreeSet<Port>,
     /// The container's folder.
     #[serde(skip)]
     pub(super) folder: PathBuf,
@@ -77,6 +80,23 @@ impl Member {
         ] {
             tools.run_in(&self.folder, &files, &words, &input).await?;
         }
+        Ok(())
+    }
+
+    /// Lets the machine reach the ports that are meant for it. `gateway` is its address on the container's bridge.
+    pub(super) async fn admit_machine(
+        &self,
+        tools: &Tools,
+        gateway: Option<IpAddr>,
+    ) -> Result<(), IsolatorError> {
+        if self.machine_ports.is_empty() {
+            return Ok(());
+        }
+        let missing = "a loopback port needs a bridge whose gateway is this machine";
+        let gateway = gateway.ok_or_else(|| IsolatorError::Invalid(missing.to_owned()))?;
+        let rules = rules::machine_rules(gateway, &self.machine_ports);
+        let (files, words) = (self.folder.join(FOLDER), ["nft", "-f", "-"]);
+        tools.run_in(&self.folder, &files, &words, &rules).await?;
         Ok(())
     }
 

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 
 use group_network::{List, Subnet};
@@ -41,6 +41,29 @@ pub(super) fn published_ports(requests: &[NetworkInfo]) -> Result<BTreeSet<Port>
         found.ok_or_else(|| format!("{port}/{given:?} is no port of tcp, udp or sctp"))
     });
     ports.collect()
+}
+
+/// Returns the container's ports that only its own machine may reach.
+pub(super) fn machine_ports(requests: &[NetworkInfo]) -> Result<BTreeSet<Port>, String> {
+    let ports = requests.iter().flat_map(group_network::machine_ports);
+    let parse = |(given, port): (&str, &str)| {
+        let protocol = ["tcp", "udp"].into_iter().find(|it| *it == given);
+        let found = protocol.zip(port.parse().ok());
+        found.ok_or_else(|| format!("{port:?}/{given:?} is no port of tcp or udp"))
+    };
+    ports.map(parse).collect()
+}
+
+/// Returns the additions to [`container_rules`] that admit the machine, by its address on the bridge, to these ports.
+/// Linux forwards no packet from outside that claims one of the machine's own addresses.
+pub(super) fn machine_rules(machine: IpAddr, ports: &BTreeSet<Port>) -> String {
+    let family = if machine.is_ipv4() { "ip" } else { "ip6" };
+    let rule = |(protocol, port): &Port| {
+        format!(
+            "insert rule inet mesos entering {family} saddr {machine} {protocol} dport {port} accept\n"
+        )
+    };
+    ports.iter().map(rule).collect()
 }
 
 /// Returns the rules in a container's own namespace, where no firewall of the host can remove them. From outside its
@@ -231,6 +254,13 @@ mod tests {
         assert_eq!(ports("UDP", 53), Ok([("udp", 53)].into()));
         ports("accept; tcp", 80).unwrap_err();
         ports("tcp", 65536 + 80).unwrap_err();
+        let of_machine = |protocol| {
+            let mut request = NetworkInfo::default();
+            group_network::open_to_machine(&mut request, protocol, 53);
+            machine_ports(&[request])
+        };
+        assert_eq!(of_machine("udp"), Ok([("udp", 53)].into()));
+        of_machine("accept; tcp").unwrap_err();
     }
 
     #[test]

@@ -148,6 +148,13 @@ impl Store {
             let address = authority(instance.agent.address(), *port);
             self.changes.insert(Changed::Address(address));
         }
+        if let Some((workload, _)) = self.find_task(&instance.task_id) {
+            let ports = 0..instance.ports.len();
+            let local: Vec<_> = ports
+                .filter_map(|it| workload.loopback_address_of(instance, it))
+                .collect();
+            self.changes.extend(local.into_iter().map(Changed::Address));
+        }
     }
 
     pub(crate) fn is_unconfirmed(&self, task: &TaskId) -> bool {

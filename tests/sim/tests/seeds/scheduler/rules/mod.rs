@@ -81,6 +81,9 @@ pub const CEILINGS_WITH_NETWORKS: [Ceiling; 1] = [("names", 5.0)];
 /// The same for the rule of applications whose parts start in order.
 pub const CEILINGS_WITH_ORDER: [Ceiling; 1] = [("order", 15.0)];
 
+/// The same for the rule of published ports, with UDP and loopback.
+pub const CEILINGS_WITH_PORTS: [Ceiling; 1] = [("requests", 69.0)];
+
 /// A promise of the scheduler. Each method returns a description of how it is broken.
 trait Rule: Send {
     fn name(&self) -> &'static str;

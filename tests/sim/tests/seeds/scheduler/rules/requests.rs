@@ -1,15 +1,17 @@
 //! A request gets through if an instance can answer it. The rule reads the proxies' lists in place of a client: each
 //! must lead to an instance for every published number, and for those that the tasks on its agent were given by `uses`.
 //! The scheduler never stops the last instance that a proxy knows, and a port without a proxy shows in the status.
+//! A loopback port counts only on the agent of each instance, and must lead nowhere else.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::ids::TaskId;
+use scheduler_core::proxy::PublishedPort;
 
 use super::{Expectation, Report, Rule};
 use crate::events::Event;
-use crate::scheduler::facts::Fact;
+use crate::scheduler::facts::{Fact, bridge_number};
 use crate::scheduler::truth::{Proxy, Task, Truth};
 use crate::scheduler::workloads::Layout;
 
@@ -19,13 +21,13 @@ pub struct Requests {
     failed: BTreeMap<TaskId, (Duration, String)>,
 }
 
-fn published(task: &Task, truth: &Truth) -> Option<u16> {
+fn published(task: &Task, truth: &Truth) -> Option<PublishedPort> {
     (truth.service(task.workload())?).published(task.launch.program)
 }
 
 /// Returns the numbers that clients ask for a task's service, each with their proxy: the published one on all agents, and
 /// the one that each of its users was given.
-fn requests_for<'a>(task: &Task, truth: &'a Truth) -> Vec<(u16, &'a Proxy)> {
+fn requests_for<'a>(task: &Task, truth: &'a Truth) -> Vec<(PublishedPort, &'a Proxy)> {
     let mut all = Vec::new();
     let uses = |it: &&Task| {
         let used = truth.service(it.workload()).and_then(|it| it.after);
@@ -37,18 +39,24 @@ fn requests_for<'a>(task: &Task, truth: &'a Truth) -> Vec<(u16, &'a Proxy)> {
             .values()
             .filter(|it| it.launch.agent == proxy.agent);
         let used = users.filter(uses).filter_map(|it| it.launch.used_port);
-        all.extend(
-            published(task, truth)
-                .into_iter()
-                .chain(used)
-                .map(|it| (it, proxy)),
-        );
+        let own = published(task, truth).filter(|it| is_offered(*it, task, proxy.agent));
+        let ports = own.into_iter().chain(used.map(PublishedPort::tcp));
+        all.extend(ports.map(|it| (it, proxy)));
     }
     all
 }
 
-fn leads_to(proxy: &Proxy, number: u16, task: &Task) -> bool {
-    let address = task.launch.port.map(|port| (task.launch.agent, port));
+fn is_offered(port: PublishedPort, task: &Task, agent: usize) -> bool {
+    !port.is_loopback || task.launch.agent == agent
+}
+
+fn leads_to(proxy: &Proxy, number: PublishedPort, task: &Task) -> bool {
+    let own = if number.is_loopback {
+        Some(bridge_number(&task.launch.task))
+    } else {
+        task.launch.port
+    };
+    let address = own.map(|it| (task.launch.agent, it));
     let mut list = proxy.lists.get(&number).into_iter().flatten();
     list.any(|it| Some(*it) == address)
 }
@@ -56,7 +64,7 @@ fn leads_to(proxy: &Proxy, number: u16, task: &Task) -> bool {
 /// Judges a request through a proxy. Returns whether it reaches none of the `receivers`, without
 /// an excuse.
 fn fails<'a>(
-    (number, proxy): (u16, &Proxy),
+    (number, proxy): (PublishedPort, &Proxy),
     receivers: impl Iterator<Item = &'a Task>,
     excuse: (bool, &'static str),
     truth: &Truth,
@@ -99,6 +107,10 @@ fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
         (true, "the stop may follow an earlier request")
     };
     let others = || (truth.tasks_of(workload)).filter(|it| it.launch.task != victim.launch.task);
+    // A loopback port moves with its last instance on an agent.
+    let stays = |it: &Task| it.launch.agent == victim.launch.agent && it.answers();
+    (!number.is_loopback || others().any(|it| stays(it) && truth.is_established(it)))
+        .then_some(())?;
     let mut proxies = truth.proxies.values();
     let proxy = proxies.find(|proxy| {
         leads_to(proxy, number, victim) && fails((number, proxy), others(), excuse, truth)
@@ -117,6 +129,12 @@ impl Rule for Requests {
     fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
         match event {
             Event::Fact(Fact::KillSent(task)) => check_stop(&truth.tasks[task], truth),
+            Event::Fact(Fact::Routed(proxy, lists)) => {
+                let agent = truth.proxies.get(proxy)?.agent;
+                let mut local = lists.iter().filter(|(port, _)| port.is_loopback);
+                let (port, _) = local.find(|(_, all)| all.iter().any(|it| it.0 != agent))?;
+                Some(format!("port {port} of agent {agent} leads to another one"))
+            }
             _ => None,
         }
     }
@@ -173,7 +191,7 @@ impl Rule for Requests {
             };
             let mut usable =
                 (0..truth.agents.len()).filter(|it| truth.agents[*it].usable_since.is_some());
-            let agent = usable.find(|it| !is_served(it))?;
+            let agent = usable.find(|it| is_offered(number, task, *it) && !is_served(it))?;
             (expectation.despite.is_none() || status["port_fault"].is_null())
                 .then(|| format!("port {number} is dead on agent {agent}. The status is {status}"))
         })

@@ -1,0 +1,333 @@
+//! The published ports: their sockets, their instances and their state.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr};
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::{StreamExt as _, stream};
+use scheduler_core::proxy::{Protocol, PublishedPort, Report, is_for_machine};
+use tokio::sync::Semaphore;
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep};
+
+use super::balancer::{Address, Balancer};
+use super::interfaces::{bridge_address, listen_address, machine_addresses};
+use super::metrics::Counters;
+use super::wire::Lists;
+use super::{log, tcp, udp};
+
+/// Maximum number of connections. Each has two buffers of 8 kB. Further ones are reset at once.
+const MAX_CONNECTIONS: u32 = 4096;
+
+/// Maximum number of UDP flows. Each has a socket.
+const MAX_FLOWS: usize = 4096;
+
+/// Maximum number of connections or flows of one port, so that one service can't shut the others out.
+pub(super) const MAX_PORT_CLIENTS: usize = 3072;
+
+/// Delay before the next attempt to listen on a taken port.
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Time after which the machine's addresses are read again, while a UDP port is published.
+const ADDRESS_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Delay between two rounds of attempts to reach the instances that have failed.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Maximum number of those attempts at a time.
+const MAX_RECHECKS: usize = 64;
+
+/// All published ports.
+pub(super) struct Ports {
+    /// The address of the proxy's agent, as lists name it.
+    machine: String,
+    ip: IpAddr,
+    /// The address for containers, if `ip` is on loopback.
+    bridge: Cell<Option<IpAddr>>,
+    /// The addresses for which an unspecified `ip` stands, and the time at which they were read.
+    interfaces: RefCell<Option<(Vec<IpAddr>, Instant)>>,
+    ports: RefCell<BTreeMap<PublishedPort, Port>>,
+    shared: Rc<Shared>,
+}
+
+/// The limits and counters of all ports.
+pub(super) struct Shared {
+    /// The permits for [`MAX_CONNECTIONS`].
+    pub(super) connections: Arc<Semaphore>,
+    /// The permits for [`MAX_FLOWS`].
+    pub(super) flows: Arc<Semaphore>,
+    /// The datagram that is being forwarded.
+    pub(super) datagram: RefCell<Vec<u8>>,
+    pub(super) counters: Counters,
+    pub(super) started: Instant,
+}
+
+struct Port {
+    route: Rc<Route>,
+    /// The task that serves each address.
+    listeners: BTreeMap<IpAddr, JoinHandle<()>>,
+    /// The reason why it can't be opened on the next address.
+    failure: Option<String>,
+}
+
+/// The part of a port that its clients share. Connections outlive the port, and flows don't.
+pub(super) struct Route {
+    pub(super) balancer: RefCell<Balancer>,
+    /// The permits for [`MAX_PORT_CLIENTS`].
+    pub(super) clients: Arc<Semaphore>,
+    pub(super) flows: udp::Flows,
+    pub(super) shared: Rc<Shared>,
+}
+
+// === impl Ports ===
+
+impl Ports {
+    /// Creates the ports of the proxy whose agent has this address.
+    pub(super) fn new(machine: String) -> Self {
+        Self {
+            ip: listen_address(&machine),
+            machine,
+            bridge: Cell::default(),
+            interfaces: RefCell::default(),
+            ports: RefCell::default(),
+            shared: Rc::new(Shared {
+                connections: Arc::new(Semaphore::new(MAX_CONNECTIONS as usize)),
+                flows: Arc::new(Semaphore::new(MAX_FLOWS)),
+                datagram: RefCell::new(vec![0; udp::MAX_DATAGRAM_BYTES]),
+                counters: Counters::default(),
+                started: Instant::now(),
+            }),
+        }
+    }
+
+    /// Opens and closes ports, and replaces their instances. Connections go on, and flows to former instances end.
+    pub(super) fn replace(&self, lists: Lists) {
+        let mut ports = self.ports.borrow_mut();
+        ports.retain(|id, _| lists.contains_key(id));
+        for (id, mut addresses) in lists {
+            addresses.retain(|it| is_for_machine(it, &self.machine));
+            let addresses: Vec<Address> = addresses.into_iter().map(Into::into).collect();
+            let port = ports.entry(id).or_insert_with(|| Port::new(&self.shared));
+            port.route.flows.keep_those_to(&addresses);
+            port.route.balancer.borrow_mut().replace(addresses);
+            self.listen(id, port);
+        }
+    }
+
+    /// Returns the addresses on which a port should be open.
+    fn addresses(&self, id: PublishedPort, route: &Route) -> Vec<IpAddr> {
+        if id.is_loopback {
+            let has_instance = !route.balancer.borrow().addresses().is_empty();
+            let loopback = has_instance.then_some(Ipv4Addr::LOCALHOST.into());
+            return loopback.into_iter().collect();
+        }
+        if id.protocol == Protocol::Tcp || !self.ip.is_unspecified() {
+            return [self.ip].into_iter().chain(self.bridge.get()).collect();
+        }
+        // A socket for each address sends replies from the one that the client has used. A single one would leave
+        // that to the routes, and clients drop replies from another address.
+        let mut known = self.interfaces.borrow_mut();
+        known.take_if(|(_, read)| read.elapsed() >= ADDRESS_INTERVAL);
+        let read = || (machine_addresses(self.ip.is_ipv6()), Instant::now());
+        known.get_or_insert_with(read).0.clone()
+    }
+
+    /// Opens a port on the addresses that it still lacks, and closes it on others.
+    fn listen(&self, id: PublishedPort, port: &mut Port) {
+        let wanted = self.addresses(id, &port.route);
+        let was_open = !port.listeners.is_empty();
+        for (ip, task) in port.listeners.extract_if(.., |ip, _| !wanted.contains(ip)) {
+            task.abort();
+            port.route.flows.end_those_at(ip);
+        }
+        let result = wanted.into_iter().try_for_each(|ip| {
+            if let Entry::Vacant(entry) = port.listeners.entry(ip) {
+                entry.insert(match id.protocol {
+                    Protocol::Tcp => tcp::listen(&port.route, (ip, id.number).into())?,
+                    Protocol::Udp => match udp::listen(&port.route, (ip, id.number).into()) {
+                        // The address has just been removed, or IPv6 has not confirmed it yet.
+                        Err(error) if error.kind() == io::ErrorKind::AddrNotAvailable => {
+                            return Ok(());
+                        }
+                        opened => opened?,
+                    },
+                });
+            }
+            io::Result::Ok(())
+        });
+        let failure = result.err().map(|error| match error.kind() {
+            io::ErrorKind::AddrInUse => "another program listens on it".to_owned(),
+            io::ErrorKind::PermissionDenied => "only root may listen on it".to_owned(),
+            _ => error.to_string(),
+        });
+        match &failure {
+            Some(reason) if failure != port.failure => {
+                log(&format!("can't listen on port {id} yet: {reason}"));
+            }
+            None if !was_open && !port.listeners.is_empty() => {
+                log(&format!("listening on port {id}"));
+            }
+            _ => {}
+        }
+        port.failure = failure;
+    }
+
+    /// Opens the taken ports once they are free, and all ports on new addresses. The proxy of another agent on this
+    /// machine may have had a port, and the first container creates the bridge.
+    pub(super) async fn keep_trying(&self) {
+        loop {
+            if self.ip.is_loopback() && self.bridge.get().is_none() {
+                self.bridge.set(bridge_address());
+            }
+            for (id, port) in self.ports.borrow_mut().iter_mut() {
+                self.listen(*id, port);
+            }
+            sleep(RETRY_INTERVAL).await;
+        }
+    }
+
+    /// Connects to the instances that have failed until they accept, so that the report stays true without clients.
+    /// Sound instances get no such connection, because servers such as MySQL block a host that makes many empty ones.
+    /// UDP has no such test, so a failure there is forgotten unless clients repeat it.
+    pub(super) async fn keep_rechecking(&self) {
+        loop {
+            sleep(RECHECK_INTERVAL).await;
+            let mut suspects = Vec::new();
+            for (id, Port { route, .. }) in self.ports.borrow().iter() {
+                let mut balancer = route.balancer.borrow_mut();
+                if id.protocol == Protocol::Udp {
+                    balancer.forget_failures(self.shared.started.elapsed());
+                    continue;
+                }
+                suspects.extend(
+                    balancer
+                        .suspects()
+                        .map(|it| (Rc::clone(route), Rc::clone(it))),
+                );
+            }
+            let recheck = |(route, address): (Rc<Route>, Address)| async move {
+                route.attempt(&address).await;
+            };
+            stream::iter(suspects)
+                .for_each_concurrent(MAX_RECHECKS, recheck)
+                .await;
+        }
+    }
+
+    /// Closes all ports, and waits until their connections have ended.
+    pub(super) async fn close(&self) {
+        self.replace(Lists::new());
+        let _ = self.shared.connections.acquire_many(MAX_CONNECTIONS).await;
+    }
+
+    pub(super) fn lists(&self) -> Lists {
+        let list = |port: &Port| {
+            let balancer = port.route.balancer.borrow();
+            balancer
+                .addresses()
+                .iter()
+                .map(ToString::to_string)
+                .collect()
+        };
+        let ports = self.ports.borrow();
+        ports
+            .iter()
+            .map(|(number, it)| (*number, list(it)))
+            .collect()
+    }
+
+    pub(super) fn report(&self) -> Report {
+        let ports = self.ports.borrow();
+        let failures = ports.iter().map(|(at, it)| (*at, it.failure.clone()));
+        let is_full = |(id, it): &(&PublishedPort, &Port)| match id.protocol {
+            Protocol::Tcp => {
+                let limits = [&it.route.clients, &self.shared.connections];
+                limits.iter().any(|it| it.available_permits() == 0)
+            }
+            Protocol::Udp => {
+                self.shared.flows.available_permits() == 0 && it.route.flows.is_empty()
+            }
+        };
+        let failing = ports
+            .iter()
+            .map(|(at, it)| (*at, it.route.balancer.borrow().lasting_failures()));
+        Report {
+            failing: failing.filter(|(_, all)| !all.is_empty()).collect(),
+            full: ports.iter().filter(is_full).map(|it| *it.0).collect(),
+            ports: failures.collect(),
+            bridge: self.bridge.get(),
+            ..Report::default()
+        }
+    }
+
+    pub(super) fn counters(&self) -> &Counters {
+        &self.shared.counters
+    }
+
+    pub(super) fn metrics(&self) -> String {
+        let (ports, most) = (self.ports.borrow(), MAX_CONNECTIONS as usize);
+        let open = most - self.shared.connections.available_permits();
+        let taken = ports.values().filter(|it| it.failure.is_some()).count();
+        let counts = ports
+            .values()
+            .map(|it| it.route.balancer.borrow().addresses().len());
+        let failing = ports
+            .values()
+            .map(|it| it.route.balancer.borrow().lasting_failures().len());
+        self.counters().text(&[
+            ("connections", open, "Open connections."),
+            ("connections_max", most, "Limit of open connections."),
+            (
+                "udp_flows",
+                MAX_FLOWS - self.shared.flows.available_permits(),
+                "Open UDP flows.",
+            ),
+            ("udp_flows_max", MAX_FLOWS, "Limit of open UDP flows."),
+            ("ports", ports.len(), "Published ports."),
+            (
+                "ports_taken",
+                taken,
+                "Published ports on which this proxy can't listen.",
+            ),
+            (
+                "addresses",
+                counts.sum(),
+                "Addresses of instances behind all ports.",
+            ),
+            (
+                "addresses_failing",
+                failing.sum(),
+                "Addresses to which this proxy keeps failing to connect.",
+            ),
+        ])
+    }
+}
+
+// === impl Port ===
+
+impl Port {
+    fn new(shared: &Rc<Shared>) -> Self {
+        Self {
+            route: Rc::new(Route {
+                balancer: RefCell::default(),
+                clients: Arc::new(Semaphore::new(MAX_PORT_CLIENTS)),
+                flows: udp::Flows::default(),
+                shared: Rc::clone(shared),
+            }),
+            listeners: BTreeMap::new(),
+            failure: None,
+        }
+    }
+}
+
+impl Drop for Port {
+    fn drop(&mut self) {
+        self.listeners.values().for_each(JoinHandle::abort);
+        self.route.flows.keep_those_to(&[]);
+    }
+}
