@@ -9,6 +9,7 @@ mod guards;
 mod identity;
 mod kept_cluster;
 mod one_server;
+mod ports_and_limits;
 mod private_networks;
 mod restores;
 mod second_year;

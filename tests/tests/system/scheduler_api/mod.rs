@@ -15,6 +15,7 @@ mod images;
 mod mistakes;
 mod names;
 mod old_output;
+mod old_proxy;
 mod order;
 mod pages;
 mod pods;
