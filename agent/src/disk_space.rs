@@ -29,8 +29,16 @@ impl Agent {
         let walking = self.ports.containerizer.footprints(ids, &work_dir);
         let measuring = async move {
             let footprints = walking.await.into_iter().map(|(id, it)| {
-                let (sandbox, volumes) = (amount(it.sandbox), amount(it.volumes));
-                (id, Footprint { sandbox, volumes })
+                let [sandbox, volumes, repeated] =
+                    [it.sandbox, it.volumes, it.repeated].map(amount);
+                (
+                    id,
+                    Footprint {
+                        sandbox,
+                        volumes,
+                        repeated,
+                    },
+                )
             });
             Input::ContainersMeasured {
                 footprints: footprints.collect(),

@@ -108,6 +108,9 @@ impl Volume {
     }
 
     fn size_bytes(&self) -> u64 {
+        if self.resource.is_unsized_volume() {
+            return u64::MAX;
+        }
         (self.resource.amount().unwrap_or_default().to_f64() * f64::from(1 << 20)) as u64
     }
 

@@ -33,16 +33,26 @@ pub struct Footprint {
     pub sandbox: FolderSize,
     /// Its writable persistent volumes.
     pub volumes: FolderSize,
+    /// The part of `volumes` that is shared with a container earlier in the same measurement.
+    pub repeated: FolderSize,
+}
+
+impl FolderSize {
+    const fn add(&mut self, other: Self) {
+        self.bytes += other.bytes;
+        self.inodes += other.inodes;
+    }
 }
 
 /// Footprints by container.
 pub type Footprints = BTreeMap<ContainerId, Footprint>;
 
-/// Measures a container. Blocks.
+/// Measures a container. `measured` has the sizes of the volumes of earlier ones, and gets those of this one. Blocks.
 pub(crate) fn measure(
     container: &Container,
     nested: &[Arc<Container>],
     work_dir: &Path,
+    measured: &mut BTreeMap<PathBuf, FolderSize>,
 ) -> Footprint {
     let mut sandbox = vec![container.directory.clone()];
     for container in nested.iter().map(Arc::as_ref).chain([container]) {
@@ -56,13 +66,23 @@ pub(crate) fn measure(
     let resources = container.resources();
     let volumes = resources.volumes().filter(|it| !is_read_only(it));
     let volumes = volumes.filter_map(|it| it.volume_path(work_dir));
-    let volumes: Vec<_> = volumes
+    let volumes: BTreeSet<_> = volumes
         .filter(|it| device(it) == device(work_dir))
         .collect();
-    Footprint {
+    let mut footprint = Footprint {
         sandbox: size(&sandbox),
-        volumes: size(&volumes),
+        ..Footprint::default()
+    };
+    for folder in volumes {
+        if let Some(known) = measured.get(&folder) {
+            footprint.repeated.add(*known);
+        }
+        let found = measured
+            .entry(folder)
+            .or_insert_with_key(|it| size(std::slice::from_ref(it)));
+        footprint.volumes.add(*found);
     }
+    footprint
 }
 
 /// Returns the size of the contents of folders, without mounts in them. Blocks.
@@ -116,6 +136,7 @@ mod tests {
             container.record.get().images.changes.push(upper);
             container
         });
-        assert_eq!(measure(&outer, &[inner], work.path()).sandbox.inodes, 2);
+        let footprint = measure(&outer, &[inner], work.path(), &mut BTreeMap::new());
+        assert_eq!(footprint.sandbox.inodes, 2);
     }
 }

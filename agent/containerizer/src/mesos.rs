@@ -393,9 +393,13 @@ impl Containerizer for MesosContainerizer {
         // One that is being launched counts too, since its fetcher writes to the sandbox.
         let living: Vec<_> = ids.iter().filter_map(|id| self.living(id)).collect();
         let (shared, work_dir) = (Arc::clone(&self.shared), work_dir.to_owned());
+        let mut volumes = Default::default();
         let measure = move |it: Arc<Container>| {
             let nested = shared.table().nested_in(&it.id);
-            (it.id.clone(), footprint::measure(&it, &nested, &work_dir))
+            (
+                it.id.clone(),
+                footprint::measure(&it, &nested, &work_dir, &mut volumes),
+            )
         };
         let walking = spawn_blocking(|| living.into_iter().map(measure).collect());
         Box::pin(async { walking.await.unwrap_or_default() })

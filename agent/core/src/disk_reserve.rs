@@ -53,6 +53,8 @@ pub struct Footprint {
     pub sandbox: DiskAmount,
     /// Its writable persistent volumes.
     pub volumes: DiskAmount,
+    /// The part of `volumes` that is shared with a container earlier in the same measurement.
+    pub repeated: DiskAmount,
 }
 
 /// A container that could be evicted.
@@ -63,6 +65,8 @@ pub(crate) struct Occupant {
     pub(crate) sandbox_bytes: u64,
     /// The total size of its volumes.
     pub(crate) volume_bytes: u64,
+    /// Whether one of them has no size. Then only their growth counts against it.
+    pub(crate) has_unsized_volume: bool,
 }
 
 /// The fullness of the disk.
@@ -134,15 +138,20 @@ impl DiskSpace {
 
     /// Returns the space that a container takes.
     fn size(&self, occupant: &Occupant) -> u64 {
-        let Footprint { sandbox, volumes } = occupant.used;
+        let Footprint {
+            sandbox, volumes, ..
+        } = occupant.used;
         self.weigh(sandbox).saturating_add(self.weigh(volumes))
     }
 
     /// Returns the space that a container takes beyond its requests.
     fn excess(&self, occupant: &Occupant) -> u64 {
         let beyond = |used, requested| self.weigh(used).saturating_sub(requested);
-        beyond(occupant.used.sandbox, occupant.sandbox_bytes)
-            .saturating_add(beyond(occupant.used.volumes, occupant.volume_bytes))
+        let in_sandbox = beyond(occupant.used.sandbox, occupant.sandbox_bytes);
+        if occupant.has_unsized_volume {
+            return in_sandbox;
+        }
+        in_sandbox.saturating_add(beyond(occupant.used.volumes, occupant.volume_bytes))
     }
 }
 
@@ -260,7 +269,15 @@ impl DiskReserve {
             let before = baseline.occupants.get(*id).map_or(0, |it| space.size(it));
             space.size(now).saturating_sub(before)
         };
-        let growths = occupants.iter().map(|it| growth(&it));
+        // A shared volume has grown for each of its users, but counts once in the sum.
+        let repeated = |(id, now): &(&ContainerId, &Occupant)| {
+            let before = baseline.occupants.get(*id).map(|it| it.used.repeated);
+            let before = space.weigh(before.unwrap_or_default());
+            space.weigh(now.used.repeated).saturating_sub(before)
+        };
+        let growths = occupants
+            .iter()
+            .map(|it| growth(&it).saturating_sub(repeated(&it)));
         let is_to_blame = growths.fold(0, u64::saturating_add) > lost / 2;
         let fastest = occupants.iter().max_by_key(growth);
         fastest.filter(|_| lost >= self.tolerance(baseline) && is_to_blame)

@@ -78,7 +78,7 @@ pub struct Usage {
     pub has_data: bool,
     /// Whether a task has it.
     pub is_in_use: bool,
-    /// Its size.
+    /// Its size, or [`u64::MAX`] if it has none.
     pub size_bytes: u64,
     /// The most that an import may write: its size, or less if its disk is short of space.
     pub room_bytes: u64,

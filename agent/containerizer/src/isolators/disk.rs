@@ -70,7 +70,10 @@ impl Disk {
             let quota = DiskStatistics {
                 source: volume.disk()?.source.clone(),
                 persistence: volume.disk()?.persistence.clone(),
-                limit_bytes: volume.amount().map(bytes),
+                limit_bytes: volume
+                    .amount()
+                    .filter(|_| !volume.is_unsized_volume())
+                    .map(bytes),
                 used_bytes: None,
             };
             Some((volume.volume_path(&self.work_dir)?, quota))
@@ -125,7 +128,7 @@ impl Isolator for Disk {
                 usage.disk_used_bytes = quota.used_bytes;
                 usage.disk_limit_bytes = quota.limit_bytes;
             }
-            if quota.limit_bytes.is_some() {
+            if quota.limit_bytes.is_some() || quota.persistence.is_some() {
                 usage.disk_statistics.push(quota);
             }
         }

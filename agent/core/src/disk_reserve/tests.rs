@@ -210,3 +210,42 @@ proptest! {
         prop_assert!(machine.available() >= machine.guard.min_room());
     }
 }
+
+#[test]
+fn a_volume_without_a_size_is_blamed_only_for_its_growth() {
+    let mut machine = Machine::new();
+    machine.task("database").has_unsized_volume = true;
+    machine.write("database", true, 30_000 * MB);
+    machine.task("logger");
+    machine.write("logger", false, 8500 * MB);
+    machine.check(3);
+    assert_eq!(machine.evicted, ["logger"]);
+
+    machine.leave(1900 * MB);
+    machine.check(3);
+    assert_eq!(machine.evicted, ["logger"]);
+    machine.write("database", true, 1000 * MB);
+    machine.check(3);
+    assert_eq!(machine.evicted, ["logger", "database"]);
+}
+
+#[test]
+fn the_growth_of_a_shared_volume_counts_once() {
+    let mut machine = Machine::new();
+    machine.task("first").has_unsized_volume = true;
+    machine.task("second").has_unsized_volume = true;
+    machine.leave(1900 * MB);
+    machine.check(3);
+    // Something else takes more than the volume does.
+    machine.write("first", true, 400 * MB);
+    machine.leave(900 * MB);
+    let (grown, space) = (machine.task("first").used.volumes, machine.space());
+    let second = &mut machine.task("second").used;
+    (second.volumes, second.repeated) = (grown, grown);
+    assert!(
+        machine
+            .guard
+            .judge(space, machine.occupants, true)
+            .is_none()
+    );
+}

@@ -155,6 +155,7 @@ impl Agent {
                 used: *used,
                 sandbox_bytes: disk_bytes(requested, |it| !it.is_persistent_volume()),
                 volume_bytes: disk_bytes(requested, Resource::is_persistent_volume),
+                has_unsized_volume: requested.iter().any(Resource::is_unsized_volume),
             };
             Some((id.clone(), occupant))
         };
@@ -221,17 +222,22 @@ fn disk_bytes(resources: &Resources, is_wanted: impl Fn(&Resource) -> bool) -> u
 
 /// Tells the user what an evicted container had on the disk.
 fn describe(occupant: &Occupant, space: &DiskSpace) -> String {
-    let part = |used: DiskAmount, requested: u64| {
+    let part = |used: DiskAmount, requested: Option<u64>| {
         if space.lacks_inodes() {
             return format!("{} files", used.inodes);
         }
-        let (used, requested) = (used.bytes / MEGABYTE, requested / MEGABYTE);
-        format!("{used} MB ({requested} MB requested)")
+        let requested = requested.map(|it| format!(" ({} MB requested)", it / MEGABYTE));
+        format!(
+            "{} MB{}",
+            used.bytes / MEGABYTE,
+            requested.unwrap_or_default()
+        )
     };
-    let sandbox = part(occupant.used.sandbox, occupant.sandbox_bytes);
+    let sandbox = part(occupant.used.sandbox, Some(occupant.sandbox_bytes));
     let mut text = format!("The task's sandbox had {sandbox}, and is removed");
     if occupant.volume_bytes > 0 {
-        let volumes = part(occupant.used.volumes, occupant.volume_bytes);
+        let requested = Some(occupant.volume_bytes).filter(|_| !occupant.has_unsized_volume);
+        let volumes = part(occupant.used.volumes, requested);
         text += &format!(". Its volumes have {volumes}, and are kept");
     }
     text
@@ -274,7 +280,14 @@ mod tests {
         if world.effects.iter().any(measures) {
             let footprint = |(id, size): &(&ContainerId, u64)| {
                 let (sandbox, volumes) = (megabytes(*size), megabytes(0));
-                ((*id).clone(), Footprint { sandbox, volumes })
+                (
+                    (*id).clone(),
+                    Footprint {
+                        sandbox,
+                        volumes,
+                        ..Footprint::default()
+                    },
+                )
             };
             world.input(Input::ContainersMeasured {
                 footprints: sandboxes.iter().map(footprint).collect(),

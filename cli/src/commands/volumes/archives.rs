@@ -150,9 +150,11 @@ impl Import {
         }
         if length.is_some_and(|it| it > usage.room_bytes) {
             let (room, whole) = (size(usage.room_bytes), size(usage.size_bytes));
-            message += &format!(
-                " The volume's size is {whole}, and its disk has room for {room} of that."
-            );
+            message += &if usage.size_bytes == u64::MAX {
+                format!(" The volume's disk has room for {room}.")
+            } else {
+                format!(" The volume's size is {whole}, and its disk has room for {room} of that.")
+            };
         }
         Err(message.into())
     }
