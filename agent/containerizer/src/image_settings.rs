@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use launch::Tmpfs;
+use launch::{Kept, Tmpfs};
 use messages::v1;
 use serde::Deserialize;
 
@@ -20,6 +20,9 @@ pub(crate) const REQUIREMENT_URI: &str = "/this-task-needs-an-agent-of-mesos-1.1
 /// Maximum number of folders in memory.
 const MAX_TMPFS: usize = 32;
 
+/// Maximum number of uploads in volumes.
+const MAX_KEPT: usize = 100;
+
 /// The content of the label.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -32,6 +35,8 @@ pub(crate) struct ImageSettings {
     pub(crate) read_only: bool,
     /// The folders in memory, by their paths.
     pub(crate) tmpfs: BTreeMap<PathBuf, Tmpfs>,
+    /// The uploads to put into its persistent volumes.
+    pub(crate) kept: Vec<Kept>,
 }
 
 /// Returns the value of the label. Of several, the last one counts.
@@ -50,6 +55,9 @@ impl ImageSettings {
             return Err(invalid(format!(
                 "may have at most {MAX_TMPFS} 'tmpfs', each at an absolute path below /"
             )));
+        }
+        if settings.kept.len() > MAX_KEPT {
+            return Err(invalid(format!("may have at most {MAX_KEPT} 'kept'")));
         }
         Ok(settings)
     }

@@ -9,6 +9,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use launch::{Capabilities, Instruction};
 use messages::v1::RLimitInfo;
 use model::ids::ContainerId;
+use model::image_rules::ImageRules;
 use serde::{Deserialize, Serialize};
 
 use crate::container::Kind;
@@ -58,6 +59,9 @@ pub(crate) struct ContainerRecord {
     pub(crate) log_rotation: Option<Rotation>,
     #[serde(default)]
     pub(crate) images: ImageRecord,
+    /// The rules for its volumes.
+    #[serde(default, skip_serializing_if = "ImageRules::is_apache")]
+    pub(crate) rules: ImageRules,
     /// The states of isolators, by their names.
     #[serde(default)]
     pub(crate) isolators: BTreeMap<String, serde_json::Value>,

@@ -67,7 +67,15 @@ impl Unpacker<'_> {
                 file.set_permissions(Permissions::from_mode(entry.mode & 0o777))?;
                 fill(&mut file, &mut self.budget)
             }
-            Kind::Folder => self.sandbox.folder(&path, entry.mode),
+            Kind::Folder => {
+                self.sandbox.folder(&path, entry.mode)?;
+                // The umask has taken the others' right to write. The sandbox itself keeps its mode.
+                if entry.mode & 0o022 == 0 || path.file_name().is_none() {
+                    return Ok(());
+                }
+                let mode = Permissions::from_mode(entry.mode & 0o777 | 0o700);
+                self.sandbox.read(&path)?.set_permissions(mode)
+            }
             Kind::Symlink(target) if link_stays_inside(&name, target) => {
                 self.links.insert(name);
                 self.sandbox.symlink(&path, target)

@@ -146,6 +146,24 @@ pub struct Root {
     /// shows that namespace, and all children of the command start in it. A socket is the standard input of both.
     #[serde(default)]
     pub first_process: Option<Vec<String>>,
+    /// Whether the task could have chosen to be root in its image. Its volumes are then prepared with the rights of root.
+    #[serde(default)]
+    pub may_be_root: bool,
+    /// The uploads to put into persistent volumes.
+    #[serde(default)]
+    pub kept: Vec<Kept>,
+}
+
+/// An uploaded file or folder that lives in a persistent volume, where containers may change it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Kept {
+    /// An ID that changes with its content.
+    pub upload: String,
+    /// The path in the sandbox at which the fetcher has unpacked it.
+    pub source: PathBuf,
+    /// Its path in the container, at or below that of a volume with `is_filled`.
+    pub target: PathBuf,
 }
 
 /// The files of an image, which one container can change. No path may contain a symbolic link.
@@ -173,7 +191,7 @@ pub struct Volume {
     pub target: PathBuf,
     /// Whether the container can't write to it.
     pub read_only: bool,
-    /// Whether it first gets the image's files at `target`, if it is an empty folder of the sandbox.
+    /// Whether it is in a persistent volume, and first gets the image's files at `target` if it is an empty folder.
     #[serde(default)]
     pub is_filled: bool,
 }

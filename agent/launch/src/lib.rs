@@ -31,13 +31,14 @@ use nix::unistd::Pid;
 use rustix::process::{Resource, Rlimit, setrlimit};
 
 pub use info::{
-    Capabilities, Credentials, INPUT_FILE, ImageFiles, Input, Instruction, LaunchInfo, Namespaces,
-    PROCEED, Root, Tmpfs, Volume,
+    Capabilities, Credentials, INPUT_FILE, ImageFiles, Input, Instruction, Kept, LaunchInfo,
+    Namespaces, PROCEED, Root, Tmpfs, Volume,
 };
 pub use path_walk::open_folder_without_links;
 pub use supervisor::StatusRecord;
 use supervisor::Supervisor;
 use system::Linux;
+pub use system::lock_volume;
 
 const USAGE: &str = "Usage: mesos-containerizer launch
 Starts the command of a container. Only the agent runs this program, with a socket as its standard

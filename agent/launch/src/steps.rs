@@ -3,6 +3,7 @@
 mod first_process;
 mod mounts;
 mod root;
+mod volumes;
 
 use std::io;
 use std::path::Path;

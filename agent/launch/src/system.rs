@@ -4,12 +4,14 @@
 pub(crate) mod fake;
 mod fill;
 mod join;
+mod keep;
 mod read_only;
 mod root;
+mod volume;
 
 use std::ffi::{CString, OsStr};
 use std::fs::{self, File, Permissions};
-use std::io;
+use std::io::{self, Write as _};
 use std::os::fd::{AsFd as _, AsRawFd as _, OwnedFd};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::os::unix::net::UnixStream;
@@ -32,6 +34,9 @@ use rustix::mount::{
 use rustix::thread::{self, CapabilitySet, CapabilitySets};
 use seccompiler::sock_filter;
 
+pub(crate) use self::keep::Update;
+pub(crate) use self::volume::Writer;
+pub use self::volume::lock_volume;
 use crate::info::{Credentials, INPUT_FILE, Input, Instruction};
 use crate::path_walk::{self, Missing, open_folder_without_links};
 
@@ -107,8 +112,31 @@ pub(crate) trait System {
         missing: Missing,
         user: &Credentials,
     ) -> io::Result<Self::Place>;
-    /// Copies the content of an image's folder into a volume, unless that has files already.
-    fn fill(&mut self, image: &Self::Place, volume: &Self::Place) -> io::Result<()>;
+    /// Keeps other launches from preparing a persistent volume, until the result is dropped.
+    fn lock_volume(&mut self, volume: &Path) -> io::Result<Self::Place>;
+    /// Opens a file or folder in a volume, and creates a missing one as a folder. Follows no links.
+    fn open_subpath(
+        &mut self,
+        volume: &Self::Place,
+        path: &Path,
+        writer: Writer<'_>,
+    ) -> io::Result<Self::Place>;
+    /// Copies an image's folder, without the `skipped` paths in it, into a volume that has no files yet.
+    fn fill(
+        &mut self,
+        image: Option<&Self::Place>,
+        volume: &Self::Place,
+        writer: Writer<'_>,
+        skipped: &[&Path],
+    ) -> io::Result<()>;
+    /// Brings a volume up to date with an upload in the sandbox. `hidden` is the image's folder at its place.
+    fn keep(
+        &mut self,
+        sandbox: &Self::Place,
+        volume: &Self::Place,
+        hidden: Option<&Self::Place>,
+        update: &Update<'_>,
+    ) -> io::Result<()>;
     /// Creates a link in place of any file of that name.
     fn symlink(&mut self, folder: &Self::Place, name: &str, content: &str) -> io::Result<()>;
     /// Creates a node with the device, owner and mode of `source`.
@@ -188,15 +216,20 @@ impl Place {
 
 /// Opens a place with the rights on files that a user has.
 fn open_as(uid: u32, gid: u32, open: impl FnOnce() -> io::Result<OwnedFd>) -> io::Result<Place> {
+    as_user(uid, gid, open).map(Place)
+}
+
+/// Does some work with the rights on files that a user has.
+fn as_user<T>(uid: u32, gid: u32, work: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
     let groups = getgroups()?;
     setgroups(&[])?;
     let own_gid = setfsgid(Gid::from_raw(gid));
     let own_uid = setfsuid(Uid::from_raw(uid));
-    let opened = open();
+    let result = work();
     setfsuid(own_uid);
     setfsgid(own_gid);
     setgroups(&groups)?;
-    opened.map(Place)
+    result
 }
 
 impl System for Linux {
@@ -348,8 +381,41 @@ impl System for Linux {
         })
     }
 
-    fn fill(&mut self, image: &Place, volume: &Place) -> io::Result<()> {
-        fill::fill(image, volume)
+    fn lock_volume(&mut self, volume: &Path) -> io::Result<Place> {
+        lock_volume(volume).map(Place)
+    }
+
+    fn open_subpath(
+        &mut self,
+        volume: &Place,
+        path: &Path,
+        writer: Writer<'_>,
+    ) -> io::Result<Place> {
+        volume::open_subpath(volume, path, writer)
+    }
+
+    fn fill(
+        &mut self,
+        image: Option<&Place>,
+        volume: &Place,
+        writer: Writer<'_>,
+        skipped: &[&Path],
+    ) -> io::Result<()> {
+        fill::fill(image, volume, writer, skipped)
+    }
+
+    fn keep(
+        &mut self,
+        sandbox: &Place,
+        volume: &Place,
+        hidden: Option<&Place>,
+        update: &Update<'_>,
+    ) -> io::Result<()> {
+        for line in keep::keep(sandbox, volume, hidden, update)? {
+            // The launch doesn't depend on the task's log.
+            let _ = writeln!(io::stderr(), "{line}");
+        }
+        Ok(())
     }
 
     fn symlink(&mut self, folder: &Place, name: &str, content: &str) -> io::Result<()> {

@@ -13,9 +13,10 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::path::{Component, Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use launch::open_folder_without_links;
+use launch::{lock_volume, open_folder_without_links};
 use messages::v1::{DeviceAccess, volume::Mode};
 use model::ids::ContainerId;
+use model::image_rules::ImageRules;
 use model::resources::Resource;
 use rustix::fs::{AtFlags, StatVfsMountFlags, fstat, fstatvfs, mkdirat, symlinkat, unlinkat};
 use rustix::io::Errno;
@@ -179,7 +180,7 @@ impl PersistentVolumes {
                 let id = resource.persistence_id().unwrap_or_default();
                 IsolatorError::Invalid(format!("persistent volume '{id}': {text}"))
             };
-            let (name, volume) = self.describe(resource).map_err(invalid)?;
+            let (name, volume) = describe(resource, &self.work_dir).map_err(invalid)?;
             // Tasks in several roles list a shared volume once for each.
             let other = wanted.insert(name, volume.clone());
             if other.is_some_and(|other| other != volume) {
@@ -189,27 +190,6 @@ impl PersistentVolumes {
             }
         }
         Ok(wanted)
-    }
-
-    fn describe(&self, resource: &Resource) -> Result<(String, Volume), &'static str> {
-        let source = resource.volume_path(&self.work_dir);
-        let source =
-            source.ok_or("it must be reserved, on the root disk or a PATH or MOUNT disk")?;
-        let place = resource.disk().and_then(|disk| disk.volume.as_ref());
-        let place = place.ok_or("it needs disk.volume with a container_path")?;
-        // The task could move a folder between its sandbox and the mount, which would then be lost.
-        let parts = Path::new(&place.container_path).components();
-        let parts: Vec<_> = parts.filter(|part| *part != Component::CurDir).collect();
-        let [Component::Normal(name)] = parts[..] else {
-            return Err("container_path must be a single name in the sandbox, such as 'data'");
-        };
-        let volume = Volume {
-            source,
-            is_read_only: place.mode() == Mode::Ro,
-            is_shared: resource.is_shared(),
-            is_attached: true,
-        };
-        Ok((name.to_string_lossy().into_owned(), volume))
     }
 
     fn attach(
@@ -229,7 +209,14 @@ impl PersistentVolumes {
         // The files of an image's users keep their numbers.
         let with_content =
             self.hands_over && !is_in_image && container.kind == Kind::Plain && !volume.is_shared;
-        self.give_to_owner(&container.id, &sandbox, volume, with_content)?;
+        let rules = container.record.get().rules;
+        if volume.is_shared && rules == ImageRules::Docker {
+            self.sharers()
+                .insert((volume.source.clone(), container.id.clone()));
+            give_if_new(&sandbox, volume)?;
+        } else {
+            self.give_to_owner(&container.id, &sandbox, volume, with_content)?;
+        }
         if container.kind == Kind::BesideDocker {
             check_docker(moment)?;
         } else if !self.mounts && !is_in_image && closed_folder(volume).is_none() {
@@ -299,6 +286,44 @@ impl PersistentVolumes {
     }
 }
 
+/// Returns the name of a volume in the sandbox, and its state once it is attached.
+fn describe(resource: &Resource, work_dir: &Path) -> Result<(String, Volume), &'static str> {
+    let source = resource.volume_path(work_dir);
+    let source = source.ok_or("it must be reserved, on the root disk or a PATH or MOUNT disk")?;
+    let place = resource.disk().and_then(|disk| disk.volume.as_ref());
+    let place = place.ok_or("it needs disk.volume with a container_path")?;
+    // The task could move a folder between its sandbox and the mount, which would then be lost.
+    let parts = Path::new(&place.container_path).components();
+    let parts: Vec<_> = parts.filter(|part| *part != Component::CurDir).collect();
+    let [Component::Normal(name)] = parts[..] else {
+        return Err("container_path must be a single name in the sandbox, such as 'data'");
+    };
+    let volume = Volume {
+        source,
+        is_read_only: place.mode() == Mode::Ro,
+        is_shared: resource.is_shared(),
+        is_attached: true,
+    };
+    Ok((name.to_string_lossy().into_owned(), volume))
+}
+
+/// Gives a shared volume to the owner of the sandbox, if it is empty and has no owner yet. As with a named volume of
+/// Docker, later launches change neither owners nor modes.
+fn give_if_new(sandbox: &OwnedFd, volume: &Volume) -> io::Result<()> {
+    let (owner, folder) = (fstat(sandbox)?, &volume.source);
+    let is_new =
+        || io::Result::Ok(folder.metadata()?.uid() == 0 && folder.read_dir()?.next().is_none());
+    if volume.is_read_only || owner.st_uid == 0 || !geteuid().is_root() || !is_new()? {
+        return Ok(());
+    }
+    // Another container may be filling it from its image.
+    let _lock = lock_volume(&folder.canonicalize()?)?;
+    if is_new()? {
+        chown(folder, Some(owner.st_uid), Some(owner.st_gid))?;
+    }
+    Ok(())
+}
+
 /// Returns the folder above a volume if an agent of root has closed it to all other users.
 fn closed_folder(volume: &Volume) -> Option<&Path> {
     let folder = volume.source.parent()?;
@@ -318,9 +343,27 @@ pub(super) struct Location {
 
 /// Returns the place to which a path in a container's sandbox leads, if that is in one of its volumes.
 pub(super) fn locate(container: &Container, path: &Path) -> Option<Location> {
+    find(container.state(NAME).ok()?, path)
+}
+
+/// Does the same for the volumes in some resources, which are not attached yet.
+pub(super) fn locate_in(
+    resources: &ContainerResources,
+    work_dir: &Path,
+    path: &Path,
+) -> Option<Location> {
+    find(
+        resources
+            .volumes()
+            .flat_map(|it| describe(it, work_dir))
+            .collect(),
+        path,
+    )
+}
+
+fn find(mut volumes: Volumes, path: &Path) -> Option<Location> {
     let mut parts = path.components().filter(|part| *part != Component::CurDir);
-    let name = parts.next()?.as_os_str().to_str()?;
-    let volume = container.state::<Volumes>(NAME).ok()?.remove(name)?;
+    let volume = volumes.remove(parts.next()?.as_os_str().to_str()?)?;
     Some(Location {
         folder: fs::canonicalize(volume.source).ok()?,
         path: parts.collect(),

@@ -16,7 +16,6 @@ use super::volume_links::create_folders;
 use super::volumes::{self, Origin};
 use super::{IsolatorOptions, persistent_volumes};
 use crate::container::{Container, Kind};
-use crate::containerizer::ContainerConfig;
 use crate::isolator::{Additions, Isolator, IsolatorFuture, NewContainer};
 use crate::sandbox::folder_path;
 
@@ -28,12 +27,14 @@ pub(super) struct SandboxPaths {
     /// Whether a folder gets the owner and mode of the one that it hides. That is all that sets
     /// `filesystem/shared` apart from `filesystem/linux`.
     like_target: bool,
+    work_dir: PathBuf,
 }
 
 impl SandboxPaths {
     pub(super) fn new(options: &IsolatorOptions) -> Self {
         Self {
             like_target: options.isolation.contains("filesystem/shared"),
+            work_dir: options.work_dir.clone(),
         }
     }
 }
@@ -55,15 +56,6 @@ fn sandbox<'a>(new: NewContainer<'a>, kind: Type, target: &Path) -> Result<&'a P
             .ok_or("a sandbox_path of type PARENT needs a nested container"),
         Type::Unknown => Err("sandbox_path.type must be SELF or PARENT"),
     }
-}
-
-/// Returns whether a path in the sandbox is the folder of a writable persistent volume.
-fn is_persistent(config: &ContainerConfig, path: &Path) -> bool {
-    let mut places = config
-        .resources
-        .volumes()
-        .filter_map(|it| it.disk()?.volume.as_ref());
-    places.any(|it| it.mode() == Mode::Rw && path == Path::new(&it.container_path))
 }
 
 /// Lets the user of an image write to a volume of its parent, which belongs to root.
@@ -117,17 +109,29 @@ impl Isolator for SandboxPaths {
                 shared
                     .map_err(|error| format!("cannot share it with the image's user: {error}"))?;
             }
-            if let Some(found) = parent.and_then(|it| persistent_volumes::locate(it, path)) {
+            let is_filled = new.config.rules == ImageRules::Docker
+                && new.container.kind == Kind::Plain
+                && new.launch.root.is_some();
+            // The sandbox may show the volume read-only, but even then the image fills it.
+            let found = match parent {
+                Some(parent) => persistent_volumes::locate(parent, path),
+                None if is_filled => {
+                    persistent_volumes::locate_in(&new.config.resources, &self.work_dir, path)
+                }
+                None => None,
+            };
+            if let Some(found) = found {
                 let mut mount = Volume::of_sandbox(found.folder, found.path, false, target);
-                mount.read_only = found.is_read_only;
+                (mount.read_only, mount.is_filled) = (found.is_read_only, is_filled);
                 return Ok(Some(mount));
             }
             let like_target = self.like_target && kind == Type::Self_;
-            let mut mount = Volume::of_sandbox(sandbox, path.to_owned(), like_target, target);
-            mount.is_filled = new.config.rules == ImageRules::Docker
-                && volume.mode() == Mode::Rw
-                && is_persistent(new.config, path);
-            Ok(Some(mount))
+            Ok(Some(Volume::of_sandbox(
+                sandbox,
+                path.to_owned(),
+                like_target,
+                target,
+            )))
         });
         Box::pin(async { mounts })
     }

@@ -89,22 +89,48 @@ fn mount_volumes<S: System>(
     for volume in &info.volumes {
         kinds.push(create_places(system, &targets, volume).map_err(step(volume))?);
     }
-    for (volume, &missing) in info.volumes.iter().zip(&kinds) {
-        if let Some(image) = info
-            .root
-            .as_ref()
-            .zip(image)
-            .filter(|_| volume.target.is_absolute())
-        {
+    let all = || info.volumes.iter().zip(kinds.iter().copied());
+    for (volume, missing) in all() {
+        let image = info.root.as_ref().zip(image);
+        let image = image.filter(|_| volume.target.is_absolute());
+        if let Some(image) = image {
             root::open_again(system, image, &volume.target, missing).map_err(step(volume))?;
         }
         mount_volume(system, &targets, volume).map_err(step(volume))?;
         if matches!(volume.source, Source::Tmpfs(_)) {
-            let all = info.volumes.iter().zip(kinds.iter().copied());
-            create_in_tmpfs(system, &targets, volume, all).map_err(step(volume))?;
+            create_in_tmpfs(system, &targets, volume, all()).map_err(step(volume))?;
         }
+        if !volume.read_only {
+            continue;
+        }
+        // Afterwards no mount point can be created in it. A read-only folder that is not the task's own stays as it is.
+        let is_own = matches!(&volume.source, Source::Sandbox { sandbox: it, .. } if it == sandbox);
+        if let Some(image) = image.filter(|_| is_own || volume.is_filled) {
+            for (inner, missing) in directly_inside(volume, all()) {
+                root::open_again(system, image, &inner.target, missing).map_err(step(inner))?;
+            }
+        }
+        // Opened again, to get the folder of the new mount instead of the one below it.
+        let mounted = targets.open(system, volume, Missing::Fail);
+        let protected = mounted.and_then(|it| system.make_read_only(&it));
+        protected.map_err(step(volume))?;
     }
     Ok(())
+}
+
+/// Returns the volumes whose targets are in `outer`, with no other volume between them. Outer ones must come first.
+fn directly_inside<'a>(
+    outer: &Volume,
+    all: impl Iterator<Item = (&'a Volume, Missing)>,
+) -> Vec<(&'a Volume, Missing)> {
+    let is_in = |it: &Volume, other: &Volume| it.target.starts_with(&other.target);
+    let mut found: Vec<(&Volume, Missing)> = Vec::new();
+    for (volume, missing) in all.filter(|it| is_in(it.0, outer) && it.0.target != outer.target) {
+        if !found.iter().any(|other| is_in(volume, other.0)) {
+            found.push((volume, missing));
+        }
+    }
+    found
 }
 
 /// Creates the targets of those volumes that are in a new tmpfs, which may be closed to the task's user.
@@ -190,11 +216,6 @@ fn mount_volume<S: System>(
         Source::Secret(data) => system.mount_secret(&data.0, &target)?,
         Source::Image(files) => root::mount_image(system, files, &target, false)?,
         Source::Tmpfs(options) => mount_tmpfs(system, options, &target)?,
-    }
-    if volume.read_only {
-        // Opened again, to get the folder of the new mount instead of the one below it.
-        let mounted = targets.open(system, volume, Missing::Fail)?;
-        system.make_read_only(&mounted)?;
     }
     Ok(())
 }

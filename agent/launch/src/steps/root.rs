@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 
 use rustix::mount::MountFlags;
 
-use super::{StepError, failed};
-use crate::info::{ImageFiles, LaunchInfo, Root, Source, Volume};
+use super::{StepError, failed, volumes};
+use crate::info::{ImageFiles, LaunchInfo, Root};
 use crate::path_walk::Missing;
 use crate::system::System;
 
@@ -88,13 +88,7 @@ pub(super) fn create<S: System>(
         system.open_folder(&root.mount_point)
     };
     let top = mount_root().map_err(failed("mount the image"))?;
-    for volume in info.volumes.iter().filter(|it| it.is_filled) {
-        let step = format!(
-            "copy '{}' of the image into its new volume",
-            volume.target.display()
-        );
-        fill(system, &top, volume).map_err(failed(step))?;
-    }
+    volumes::prepare(system, info, root, &top)?;
     // A link could lead elsewhere after these mounts, and `protect_kernel` would miss them.
     for name in ["proc", "sys"] {
         let folder =
@@ -137,21 +131,6 @@ pub(super) fn create<S: System>(
     Ok(top)
 }
 
-/// Gives an empty volume the files that it will hide, if the image has a folder there.
-fn fill<S: System>(system: &mut S, top: &S::Place, volume: &Volume) -> io::Result<()> {
-    let Source::Sandbox { sandbox, path, .. } = &volume.source else {
-        return Ok(());
-    };
-    match system.open_in_root(top, &volume.target, Missing::Fail) {
-        Ok(hidden) if volume.target.is_absolute() && system.is_folder(&hidden)? => {
-            let own = system.open_in_sandbox(sandbox, path, Missing::Fail)?;
-            system.fill(&hidden, &own)
-        }
-        // The mount reports a target that can't be used.
-        _ => Ok(()),
-    }
-}
-
 /// Opens a path that was created in the image. If a volume hides it by now, creates it in that volume.
 pub(super) fn open_again<S: System>(
     system: &mut S,
@@ -161,7 +140,11 @@ pub(super) fn open_again<S: System>(
 ) -> io::Result<S::Place> {
     match (system.open_in_root(top, path, Missing::Fail), &root.creator) {
         (Err(error), Some(creator)) if error.kind() == io::ErrorKind::NotFound => {
-            system.create_in_root(top, path, missing, creator)
+            match system.create_in_root(top, path, missing, creator) {
+                // The volume belongs to the user of another image.
+                Err(_) if root.may_be_root => system.open_in_root(top, path, missing),
+                created => created,
+            }
         }
         (opened, _) => opened,
     }

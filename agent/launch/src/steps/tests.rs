@@ -1,5 +1,5 @@
 use super::*;
-use crate::info::{Capabilities, Credentials, ImageFiles, Root, Volume};
+use crate::info::{Capabilities, Credentials, ImageFiles, Kept, Root, Volume};
 use crate::system::fake::FakeSystem;
 
 const EXEC: &str = r#"exec /bin/tool ["tool", "-v"]"#;
@@ -176,6 +176,12 @@ fn the_root_changes_after_all_mounts_and_before_privileges_are_dropped() {
         allows_devices: false,
         is_read_only: true,
         first_process: Some(vec!["first".into()]),
+        may_be_root: false,
+        kept: vec![Kept {
+            upload: "id".into(),
+            source: "upload".into(),
+            target: "/db/conf".into(),
+        }],
     });
     let calls = run(&info, &[]).0;
     let shared = "bind /dev/net/tun /r/dev/net/tun".to_owned();
@@ -185,7 +191,10 @@ fn the_root_changes_after_all_mounts_and_before_privileges_are_dropped() {
     for step in [
         "stop propagation",
         r#"overlay ["/high", "/low"] /r"#,
-        "fill /r/db /box/db",
+        "lock /box",
+        "fill /r/db /box/db conf",
+        "lock /box",
+        "keep /box/db/conf",
         "mount proc /r/proc",
         "link /r/etc/mtab",
         "read-only /r/proc/sys",

@@ -8,7 +8,7 @@ use nix::sched::CloneFlags;
 use nix::unistd::Pid;
 use rustix::mount::MountFlags;
 
-use super::System;
+use super::{System, Update, Writer};
 use crate::info::{Credentials, Input, Instruction};
 use crate::path_walk::Missing;
 
@@ -148,8 +148,43 @@ impl System for FakeSystem {
         self.open_in_root(root, path, missing)
     }
 
-    fn fill(&mut self, image: &PathBuf, volume: &PathBuf) -> io::Result<()> {
-        self.call(format!("fill {} {}", image.display(), volume.display()))
+    fn lock_volume(&mut self, volume: &Path) -> io::Result<PathBuf> {
+        self.call(format!("lock {}", volume.display()))?;
+        Ok(volume.to_owned())
+    }
+
+    fn open_subpath(
+        &mut self,
+        volume: &PathBuf,
+        path: &Path,
+        _: Writer<'_>,
+    ) -> io::Result<PathBuf> {
+        Ok(volume.iter().chain(path).collect())
+    }
+
+    fn fill(
+        &mut self,
+        image: Option<&PathBuf>,
+        volume: &PathBuf,
+        _: Writer<'_>,
+        skipped: &[&Path],
+    ) -> io::Result<()> {
+        let paths = image.into_iter().chain([volume]).map(PathBuf::as_path);
+        let paths: Vec<_> = paths
+            .chain(skipped.iter().copied())
+            .map(Path::to_string_lossy)
+            .collect();
+        self.call(format!("fill {}", paths.join(" ")))
+    }
+
+    fn keep(
+        &mut self,
+        _: &PathBuf,
+        volume: &PathBuf,
+        _: Option<&PathBuf>,
+        update: &Update<'_>,
+    ) -> io::Result<()> {
+        self.call(format!("keep {}", volume.join(update.subpath).display()))
     }
 
     fn symlink(&mut self, folder: &PathBuf, name: &str, _: &str) -> io::Result<()> {

@@ -184,6 +184,8 @@ impl Pipeline {
             allows_devices: false,
             is_read_only: self.image_settings.read_only,
             first_process: None,
+            may_be_root: user.relies_on_confinement || self.owner.is_none(),
+            kept: self.image_settings.kept.clone(),
         });
         // Without a working directory, Docker starts in the root folder, and Apache Mesos in the sandbox.
         let folder =

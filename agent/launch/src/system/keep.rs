@@ -1,0 +1,218 @@
+//! Puts an upload into a persistent volume, and keeps what containers have written there.
+//!
+//! As dpkg does for configuration files, it compares three versions of each path: that of the last upload, which a
+//! manifest in the volume lists, that of the new upload, and the present one. A path that is equal in both uploads is
+//! never touched. The manifest names the other paths before they change, so the next launch ends an update that broke off.
+
+mod manifest;
+#[cfg(test)]
+mod tests;
+mod tree;
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{fstat, syncfs};
+
+use self::manifest::{Content, Manifest, Stored, Version, Versions};
+use self::tree::Tree;
+use super::Place;
+use super::volume::{Owner, Writer, open_folder};
+use crate::info::Kept;
+
+/// The owner of the files if neither the container nor its image names one: the first user of a Linux laptop. Many
+/// images switch to it, because it usually owns what Docker mounts.
+const USUAL_OWNER: Owner = (1000, 1000);
+
+/// Maximum number of paths that the task's log names for one upload.
+const MAX_NOTES: usize = 20;
+
+/// An upload with its place in a volume.
+pub(crate) struct Update<'a> {
+    pub(crate) files: &'a Kept,
+    pub(crate) subpath: &'a Path,
+    pub(crate) writer: Writer<'a>,
+}
+
+/// The treatment of one path.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Action {
+    /// The content stays.
+    Leave,
+    Replace,
+    /// Both sides have changed it.
+    SaveAndReplace,
+    Remove,
+    /// The upload no longer has it, but a container has changed it.
+    Retain,
+}
+
+/// Decides about a path. `pending` is the content that an interrupted update was about to give it.
+fn decide(last: Content, pending: Option<Content>, new: Content, present: Content) -> Action {
+    if present == new || (last == new && pending.is_none()) {
+        return Action::Leave;
+    }
+    // A power cut can leave a new file without its data.
+    let is_of_update = pending.is_some_and(|it| present == it || present == Content::empty_file());
+    let is_untouched = present == last || present == Content::Absent || is_of_update;
+    match (new, is_untouched) {
+        (Content::Absent, true) => Action::Remove,
+        (Content::Absent, false) => Action::Retain,
+        (_, true) => Action::Replace,
+        (_, false) => Action::SaveAndReplace,
+    }
+}
+
+/// Brings a volume up to date with an upload in the sandbox, and removes that copy. `hidden` is the image's folder at the
+/// same path. Returns lines for the task's log.
+pub(super) fn keep(
+    sandbox: &Place,
+    volume: &Place,
+    hidden: Option<&Place>,
+    update: &Update<'_>,
+) -> io::Result<Vec<String>> {
+    let hidden = hidden.map(|it| fstat(&it.0)).transpose()?;
+    let of_image = hidden.filter(|it| it.st_uid != 0);
+    let of_image = of_image.map(|it| (it.st_uid, it.st_gid));
+    let mut merge = Merge {
+        upload: Tree::new(&sandbox.0, &update.files.source),
+        volume: Tree::new(&volume.0, update.subpath),
+        owner: update.writer.user.or(of_image).unwrap_or(USUAL_OWNER),
+        update,
+        notes: Vec::new(),
+        further_notes: 0,
+    };
+    merge.run(volume)?;
+    // The copy only takes space, and ends with the sandbox anyway.
+    let _ = update.writer.act(|| merge.upload.remove_all());
+    if merge.further_notes > 0 {
+        let (count, target) = (merge.further_notes, update.files.target.display());
+        let line = format!("Both sides have changed {count} more files in {target}");
+        merge.notes.push(line);
+    }
+    Ok(merge.notes)
+}
+
+/// An update in progress.
+struct Merge<'a> {
+    upload: Tree<'a>,
+    volume: Tree<'a>,
+    /// The owner of new entries, unless their folder has another one than root.
+    owner: Owner,
+    update: &'a Update<'a>,
+    notes: Vec<String>,
+    further_notes: usize,
+}
+
+impl Merge<'_> {
+    fn run(&mut self, volume: &Place) -> io::Result<()> {
+        let (upload, writer) = (&self.update.files.upload, self.update.writer);
+        let file = manifest::File::new(&volume.0, self.update.subpath);
+        let stored = if self.volume.exists()? {
+            file.read()?
+        } else {
+            Stored::Missing
+        };
+        if matches!(&stored, Stored::Valid(it) if it.upload.as_ref() == Some(upload)) {
+            return Ok(());
+        }
+        let new = writer.act(|| self.upload.list())?;
+        let top = *new.get(Path::new("")).ok_or(io::ErrorKind::NotFound)?;
+        self.volume.adopt(top, self.owner)?;
+        // An empty folder stays empty, as `initdb` demands.
+        let is_empty = new.len() == 1 && top.content == Content::Folder;
+        let needs_manifest = !is_empty || !matches!(stored, Stored::Missing);
+        let mut last = match stored {
+            Stored::Valid(manifest) => manifest,
+            Stored::Missing => Manifest::default(),
+            Stored::Damaged => self.start_again(&new),
+        };
+        let interrupted = last.pending.clone();
+        let paths = last.entries.keys().chain(new.keys());
+        let differing = paths.filter(|it| last.entries.get(*it) != new.get(*it));
+        let changed: BTreeSet<_> = differing.chain(interrupted.keys()).cloned().collect();
+        last.announce(&changed, &new);
+        if needs_manifest {
+            file.write(&last)?;
+        }
+        last.pending = interrupted;
+        // A folder is emptied before it is removed or replaced, and created before its content.
+        let (written, removed): (Vec<_>, _) = changed.iter().partition(|it| new.contains_key(*it));
+        for path in removed.into_iter().rev().chain(written) {
+            let applied = writer.act(|| self.apply(path, &last, Version::of(&new, path)));
+            let place = || self.place(path).display().to_string();
+            applied.map_err(|error| io::Error::other(format!("'{}': {error}", place())))?;
+        }
+        if !needs_manifest {
+            return Ok(());
+        }
+        syncfs(open_folder(&volume.0, c".")?)?;
+        if is_empty {
+            return file.remove();
+        }
+        file.write(&Manifest::complete(upload, new))
+    }
+
+    /// Returns a manifest with which nothing changes. Without the last upload, newer data can't be told from older.
+    fn start_again(&mut self, new: &Versions) -> Manifest {
+        let target = self.update.files.target.display();
+        self.note(format!(
+            "The list of the uploaded files in {target} is damaged. All files stay as they are, and later changes arrive again"
+        ));
+        Manifest::complete(&self.update.files.upload, new.clone())
+    }
+
+    fn apply(&mut self, path: &Path, last: &Manifest, new: Version) -> io::Result<()> {
+        let (before, pending) = (Version::of(&last.entries, path), last.pending.get(path));
+        if pending.is_some() {
+            self.volume.remove_leftover(path)?;
+        }
+        let present = self.volume.version(path)?;
+        let is_like = |other: Version| other.content.is_like(new.content);
+        // A container's own `chmod` lasts until the upload's mode changes.
+        let keeps_mode = is_like(before) && is_like(present) && before.mode == new.mode;
+        let mode = if keeps_mode { present.mode } else { new.mode };
+        let wanted = Version { mode, ..new };
+        let action = decide(
+            before.content,
+            pending.copied(),
+            new.content,
+            present.content,
+        );
+        let place = self.place(path);
+        match action {
+            Action::Leave if is_like(before) && is_like(present) && !keeps_mode => {
+                self.volume.set_mode(path, mode)?;
+            }
+            Action::Leave => {}
+            Action::Remove => self.volume.remove(path)?,
+            Action::Retain => self.note(format!(
+                "{place:?} stays: the deployment no longer has it, but a task has changed it"
+            )),
+            Action::Replace | Action::SaveAndReplace => {
+                let (source, saves) = (self.upload.open(path)?, action == Action::SaveAndReplace);
+                for (saved, name) in self.volume.put(path, &source, wanted, self.owner, saves)? {
+                    let place = self.place(&saved);
+                    self.note(format!(
+                        "{place:?} has changed both in the deployment and in its volume. The volume's version is now {name:?}"
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the path in the container of a path in the upload.
+    fn place(&self, path: &Path) -> PathBuf {
+        self.update.files.target.iter().chain(path).collect()
+    }
+
+    fn note(&mut self, line: String) {
+        if self.notes.len() < MAX_NOTES {
+            self.notes.push(line);
+        } else {
+            self.further_notes += 1;
+        }
+    }
+}

@@ -1,0 +1,284 @@
+use std::fs::{self, File, Permissions};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
+
+use tempfile::TempDir;
+
+use super::*;
+
+/// A volume, and a folder beside it that nothing may change.
+struct Site {
+    folder: TempDir,
+    subpath: &'static str,
+}
+
+/// Creates entries: `NAME=TEXT`, `NAME/` or `NAME>TARGET`, separated by spaces.
+fn create(top: &Path, entries: &str) {
+    for entry in entries.split_whitespace() {
+        let (name, rest) = entry.split_once(['=', '>']).unwrap_or((entry, ""));
+        let path: PathBuf = top.join(name).components().collect();
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        match entry {
+            _ if entry.contains('=') => fs::write(path, rest).unwrap(),
+            _ if entry.contains('>') => symlink(rest, path).unwrap(),
+            _ => fs::create_dir_all(path).unwrap(),
+        }
+    }
+}
+
+/// Lists entries in the same form, without manifests.
+fn describe(top: &Path, folder: &Path, found: &mut Vec<String>) {
+    let entries = fs::read_dir(top.join(folder)).unwrap();
+    for name in BTreeSet::from_iter(entries.map(|it| folder.join(it.unwrap().file_name()))) {
+        let (path, shown) = (top.join(&name), name.display().to_string());
+        if path.is_symlink() {
+            found.push(format!("{shown}>{}", path.read_link().unwrap().display()));
+        } else if path.is_dir() {
+            found.push(format!("{shown}/"));
+            describe(top, &name, found);
+        } else if !shown.starts_with(".mesos-kept-") {
+            found.push(format!("{shown}={}", fs::read_to_string(path).unwrap()));
+        }
+    }
+}
+
+impl Site {
+    fn new(subpath: &'static str) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        create(folder.path(), "volume/ outside/a=safe");
+        Self { folder, subpath }
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join("volume").join(name)
+    }
+
+    fn place(&self) -> Place {
+        Place(File::open(self.path("")).unwrap().into())
+    }
+
+    /// Starts a task whose upload is made by `make`.
+    fn start_with(&self, id: &str, make: impl FnOnce(&Path)) -> io::Result<Vec<String>> {
+        let sandbox = tempfile::tempdir().unwrap();
+        make(&sandbox.path().join("upload"));
+        let files = Kept {
+            upload: id.to_owned(),
+            source: "upload".into(),
+            target: "/app".into(),
+        };
+        let own = sandbox.path().metadata().unwrap();
+        let update = Update {
+            files: &files,
+            subpath: Path::new(self.subpath),
+            writer: Writer {
+                user: Some((own.uid(), own.gid())),
+                limited_to: None,
+            },
+        };
+        let open = Place(File::open(&sandbox).unwrap().into());
+        let notes = keep(&open, &self.place(), None, &update)?;
+        assert_eq!(sandbox.path().read_dir().unwrap().count(), 0);
+        Ok(notes)
+    }
+
+    fn start(&self, entries: &str) -> Vec<String> {
+        let started = self.start_with(entries, |top| create(top, entries));
+        started.unwrap()
+    }
+
+    /// Does what a container does.
+    fn write(&self, entries: &str) {
+        create(&self.path(""), entries);
+    }
+
+    fn content(&self) -> String {
+        let (mut found, mut outside) = (Vec::new(), Vec::new());
+        describe(&self.path("../outside"), Path::new(""), &mut outside);
+        assert_eq!(outside, ["a=safe"]);
+        describe(&self.path(""), Path::new(""), &mut found);
+        found.join(" ")
+    }
+
+    fn manifest(&self) -> PathBuf {
+        let mut paths = self
+            .path("")
+            .read_dir()
+            .unwrap()
+            .map(|it| it.unwrap().path());
+        paths
+            .find(|it| it.to_string_lossy().contains(".mesos-kept-"))
+            .unwrap()
+    }
+
+    /// Marks an update to some entries as begun.
+    fn announce(&self, entries: &str) {
+        let (upload, volume) = (tempfile::tempdir().unwrap(), self.place());
+        create(upload.path(), entries);
+        let top = File::open(&upload).unwrap().into();
+        let new = Tree::new(&top, Path::new("")).list().unwrap();
+        let file = manifest::File::new(&volume.0, Path::new(self.subpath));
+        let Stored::Valid(mut manifest) = file.read().unwrap() else {
+            panic!("there is no manifest");
+        };
+        let paths = new.keys().chain(manifest.entries.keys()).cloned().collect();
+        manifest.announce(&paths, &new);
+        file.write(&manifest).unwrap();
+    }
+}
+
+#[test]
+fn each_side_keeps_its_changes_and_a_conflict_loses_nothing() {
+    let site = Site::new("");
+    let first = "both=1 deleted=1 gone/a=1 own=1 retained=1 theirs=1 used/a=1 link>own";
+    assert!(site.start(first).is_empty());
+    site.write("both=task retained=task theirs=task used/b=task");
+    fs::remove_file(site.path("deleted")).unwrap();
+    let before = site.content();
+    assert!(site.start(first).is_empty());
+    assert_eq!(site.content(), before);
+
+    let notes = site.start("both=2 deleted=1 new/a=2 own=2 theirs=1 link>both");
+    assert_eq!(
+        site.content(),
+        ".both.saved-1~=task both=2 link>both new/ new/a=2 own=2 retained=task theirs=task used/ used/b=task"
+    );
+    assert!(notes[0].contains("\"/app/retained\" stays"), "{notes:?}");
+    assert!(notes[1].contains("/app/both") && notes[1].contains(".both.saved-1~"));
+
+    site.write("both=again");
+    site.start("both=1");
+    let content = site.content();
+    assert!(content.starts_with(".both.saved-1~=task .both.saved-2~=again both=1 retained"));
+}
+
+#[test]
+fn files_and_folders_take_each_others_place() {
+    let site = Site::new("in/here");
+    site.start("a=1 b/x=1 c/x=1");
+    site.write("in/here/c/y=task");
+    site.start("a/x=2 b=2 c=2");
+    assert_eq!(
+        site.content().replace("in/here/", ""),
+        "in/  .c.saved-1~/ .c.saved-1~/y=task a/ a/x=2 b=2 c=2"
+    );
+}
+
+#[test]
+fn no_link_of_a_container_is_followed() {
+    let site = Site::new("");
+    site.start("file=1 folder/a=safe removed/a=safe");
+    for name in ["folder", "removed"] {
+        fs::remove_dir_all(site.path(name)).unwrap();
+    }
+    fs::remove_file(site.path("file")).unwrap();
+    site.write(
+        "file>../outside/a folder>../outside removed>../outside .mesos-kept.new>../outside/a",
+    );
+    site.start("file=2 folder/a=2");
+    assert_eq!(
+        site.content(),
+        ".file.saved-1~>../outside/a .folder.saved-1~>../outside file=2 folder/ folder/a=2 removed>../outside"
+    );
+}
+
+#[test]
+fn a_single_file_stays_the_same_file_for_its_mounts() {
+    let site = Site::new("a.json");
+    let start = |text: &str| site.start_with(text, |it| fs::write(it, text).unwrap());
+    start("first").unwrap();
+    let mounted = File::open(site.path("a.json")).unwrap();
+    site.write("a.json=task");
+    assert_eq!(start("2").unwrap().len(), 1);
+    assert_eq!(site.content(), ".a.json.saved-1~=task a.json=2");
+    assert_eq!(io::read_to_string(mounted).unwrap(), "2");
+
+    fs::remove_file(site.path("a.json")).unwrap();
+    start("2").unwrap();
+    assert!(site.path("a.json").is_file());
+    let whole = Site::new("").start_with("1", |it| fs::write(it, "").unwrap());
+    assert!(whole.unwrap_err().to_string().contains("subpath"));
+}
+
+#[test]
+fn an_interrupted_update_ends_in_whichever_upload_comes_next() {
+    let (old, new) = ("a=1 b=1 c=1 gone=1 own=1", "a=2 b=2 c=2 extra=2 own=1");
+    for (next, expected) in [
+        (old, "a=1 b=1 c=1 gone=1 own=task"),
+        (new, "a=2 b=2 c=2 extra=2 own=task"),
+        ("a=3 own=1", "a=3 own=task"),
+    ] {
+        let site = Site::new("");
+        site.start(old);
+        site.write("own=task");
+        site.announce(new);
+        site.write("a=2 b= extra=2 .mesos-kept.new=half");
+        fs::remove_file(site.path("gone")).unwrap();
+        assert!(site.start(next).is_empty());
+        assert_eq!(site.content(), expected);
+    }
+}
+
+#[test]
+fn a_mode_changes_only_with_the_uploads_mode() {
+    let site = Site::new("");
+    let chmod =
+        |path: &Path, mode| fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
+    let start = |text: &str, mode| {
+        let make = |top: &Path| {
+            create(top, &format!("a={text}"));
+            chmod(&top.join("a"), mode);
+        };
+        site.start_with(&format!("{text}{mode}"), make).unwrap();
+        site.path("a").metadata().unwrap().mode() & 0o7777
+    };
+    assert_eq!(start("1", 0o600), 0o600);
+    chmod(&site.path("a"), 0o4640);
+    assert_eq!(start("2", 0o600), 0o640);
+    site.write("a=task");
+    assert_eq!(start("2", 0o755), 0o755);
+    assert_eq!(site.content(), "a=task");
+}
+
+#[test]
+fn an_empty_folder_stays_empty() {
+    let site = Site::new("");
+    for entries in ["./", "a=1", "./"] {
+        site.start(entries);
+        let count = site.path("").read_dir().unwrap().count();
+        assert_eq!(count == 0, entries == "./");
+    }
+}
+
+#[test]
+fn a_damaged_manifest_changes_no_file_and_a_later_one_is_refused() {
+    let hash = "file:c13b2cb9a1d4c2b8e2b2c2d2e2f20000";
+    let upwards = format!("mesos-kept 1\0entry 644 {hash} ../outside/a\0");
+    for text in ["", "mesos-kept 1\0entry", "mesos-kept 1\0x\0", &upwards] {
+        let site = Site::new("");
+        site.start("a=1 b=1");
+        site.write("a=task");
+        fs::write(site.manifest(), text).unwrap();
+        assert!(site.start("a=1 b=1")[0].contains("is damaged"));
+        site.start("a=1 b=2");
+        assert_eq!(site.content(), "a=task b=2");
+    }
+    let site = Site::new("");
+    site.start("a=1");
+    fs::write(site.manifest(), "mesos-kept 2\0").unwrap();
+    let error = site.start_with("2", |top| create(top, "a=2")).unwrap_err();
+    assert!(
+        error
+            .to_string()
+            .contains("has format 2, and this release reads format 1")
+    );
+}
+
+#[test]
+fn a_manifest_of_format_1_stays_readable() {
+    let site = Site::new("");
+    let entry = "entry 644 file:6b86b273ff34fce19d6b804eff5a3f57 a b";
+    let text = format!("mesos-kept 1\0upload x\0entry 755 folder \0{entry}\0");
+    fs::write(site.path(".mesos-kept-e3b0c44298fc1c14"), text).unwrap();
+    fs::write(site.path("a b"), "1").unwrap();
+    site.start("c=1");
+    assert_eq!(site.content(), "c=1");
+}

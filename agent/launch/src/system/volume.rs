@@ -1,0 +1,118 @@
+//! The rules that all changes to a persistent volume share: who makes them, and who owns the result.
+//!
+//! Running containers may change the volume at the same time, and put links anywhere in it. So every entry is reached
+//! from an open folder, one name at a time.
+
+use std::ffi::{CStr, CString};
+use std::fs::File;
+use std::io;
+use std::os::fd::{AsFd, AsRawFd as _, OwnedFd};
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{AtFlags, Dir, Gid, Mode, OFlags, Stat, Uid, chownat, openat};
+use rustix::io::Errno;
+
+use super::{Place, as_user};
+use crate::info::Credentials;
+use crate::path_walk::{self, Missing};
+
+/// The IDs of a user and a group.
+pub(super) type Owner = (u32, u32);
+
+/// The modes with which the agent creates a volume.
+const NEW_MODES: [u32; 2] = [0o755, 0o750];
+
+/// The container for which a volume is changed.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Writer<'a> {
+    /// Its user, if that is not root and needs to write to the volume.
+    pub(crate) user: Option<Owner>,
+    /// The user whose rights bound the changes. `None` if the task could be root in its image anyway.
+    pub(crate) limited_to: Option<&'a Credentials>,
+}
+
+impl Writer<'_> {
+    /// Does some work with no more rights on files than the task has.
+    pub(super) fn act<T>(self, work: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+        match self.limited_to {
+            Some(user) => as_user(user.uid, user.gid, work),
+            None => work(),
+        }
+    }
+}
+
+/// Waits until no other launch prepares the volume at this path, and keeps them out until the result is dropped.
+///
+/// The lock is on the folder above the volume. A container could hold one on the volume itself, as some databases do.
+///
+/// # Errors
+///
+/// Fails if that folder can't be opened.
+pub fn lock_volume(volume: &Path) -> io::Result<OwnedFd> {
+    let above = File::open(volume.parent().unwrap_or(volume))?;
+    rustix::fs::flock(&above, rustix::fs::FlockOperation::LockExclusive)?;
+    Ok(above.into())
+}
+
+/// Opens a file or folder in a volume. Creates a missing one as a folder of the writer.
+pub(super) fn open_subpath(volume: &Place, path: &Path, writer: Writer<'_>) -> io::Result<Place> {
+    let open = |missing| path_walk::open(volume.0.as_fd(), path, missing);
+    let opened = writer.act(|| match open(Missing::Fail) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            let created = open(Missing::CreateFolder)?;
+            writer.user.map_or(Ok(()), |user| give(&created, user))?;
+            Ok(created)
+        }
+        opened => opened,
+    });
+    opened.map(Place)
+}
+
+/// Changes the owner of an open entry, if the present rights allow that.
+pub(super) fn give(entry: impl AsFd, (uid, gid): Owner) -> io::Result<()> {
+    let (uid, gid) = (Some(Uid::from_raw(uid)), Some(Gid::from_raw(gid)));
+    match chownat(entry, c"", uid, gid, AtFlags::EMPTY_PATH) {
+        Ok(()) | Err(Errno::PERM) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Returns whether a folder still has the mode with which it was created.
+pub(super) fn has_new_mode(folder: &Stat) -> bool {
+    NEW_MODES.contains(&Mode::from_raw_mode(folder.st_mode).bits())
+}
+
+/// Returns the mode that a volume's folder gets for the `wanted` one. A closed volume stays closed, since no folder
+/// above it keeps the host's users out.
+pub(super) fn keep_closed(folder: &Stat, wanted: u32) -> u32 {
+    let others = Mode::RWXO.bits();
+    if folder.st_mode & others == 0 {
+        wanted & !others
+    } else {
+        wanted
+    }
+}
+
+/// Opens a folder for reading, unless it is a link.
+pub(super) fn open_folder(parent: impl AsFd, name: &CStr) -> io::Result<OwnedFd> {
+    let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+    Ok(openat(parent, name, flags, Mode::empty())?)
+}
+
+/// Iterates over the names in a folder.
+pub(super) fn names(
+    folder: &OwnedFd,
+) -> io::Result<impl Iterator<Item = rustix::io::Result<CString>> + use<>> {
+    let entries = Dir::new(open_folder(folder, c".")?)?;
+    let names = entries.map(|entry| entry.map(|it| it.file_name().to_owned()));
+    Ok(names.filter(|name| !matches!(name.as_ref().map(|it| it.to_bytes()), Ok(b"." | b".."))))
+}
+
+pub(super) fn is_empty(folder: &OwnedFd) -> io::Result<bool> {
+    Ok(names(folder)?.next().is_none())
+}
+
+/// Returns a path that leads to an open entry, wherever it is moved. No volume hides `/proc` yet.
+pub(super) fn path_of(entry: &OwnedFd) -> PathBuf {
+    format!("/proc/self/fd/{}", entry.as_raw_fd()).into()
+}
