@@ -26,7 +26,7 @@ pub struct Item {
     pub name: PathBuf,
 }
 
-/// The modes that packed files get. Folders always have 755.
+/// The modes that packed files get. Folders have 755.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Modes {
     /// The permission bits on this machine.
@@ -59,6 +59,8 @@ struct Listing {
     content_bytes: u64,
     /// The devices and inodes of the entries to leave out of folders.
     excluded: Vec<(u64, u64)>,
+    /// Whether folders have their modes on this machine, in place of 755.
+    keeps_folder_modes: bool,
 }
 
 fn unusable(path: &Path, reason: impl ToString) -> PackError {
@@ -115,12 +117,20 @@ impl Archive {
     ///
     /// The same as for [`Self::pack`].
     pub fn pack_one(source: PathBuf, modes: Modes) -> Result<Self, PackError> {
-        let mut listing = Listing::default();
-        listing.add_item(&Item {
-            source,
-            name: PathBuf::new(),
-        })?;
-        listing.pack(modes)
+        Listing::default().pack_one(source, modes)
+    }
+
+    /// Does the same with the modes that files and folders have on this machine.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`Self::pack`].
+    pub fn pack_as_it_is(source: PathBuf) -> Result<Self, PackError> {
+        let listing = Listing {
+            keeps_folder_modes: true,
+            ..Listing::default()
+        };
+        listing.pack_one(source, Modes::Kept)
     }
 
     /// Returns its hash and size.
@@ -140,6 +150,12 @@ impl Archive {
 // === impl Listing ===
 
 impl Listing {
+    fn pack_one(mut self, source: PathBuf, modes: Modes) -> Result<Archive, PackError> {
+        let name = PathBuf::new();
+        self.add_item(&Item { source, name })?;
+        self.pack(modes)
+    }
+
     fn add_item(&mut self, Item { source, name }: &Item) -> Result<(), PackError> {
         let name: PathBuf = name
             .components()
@@ -221,6 +237,8 @@ impl Listing {
         let file = tempfile::tempfile().map_err(failed)?;
         let mut builder = Builder::new(Hashing::new(BufWriter::new(&file)));
         for (name, (source, metadata)) in &self.entries {
+            let is_plain = metadata.is_dir() && !self.keeps_folder_modes;
+            let modes = if is_plain { Modes::Fixed(0o755) } else { modes };
             append(&mut builder, name, source, metadata, modes).map_err(|error| {
                 match error.kind() {
                     io::ErrorKind::StorageFull => failed(error),
@@ -255,7 +273,13 @@ fn append(
     header.set_uid(0);
     header.set_gid(0);
     header.set_size(0);
-    header.set_mode(0o755);
+    header.set_mode(match modes {
+        _ if metadata.is_symlink() => 0o755,
+        Modes::Kept => metadata.mode() & 0o777,
+        Modes::Plain if metadata.mode() & 0o100 != 0 => 0o755,
+        Modes::Plain => 0o644,
+        Modes::Fixed(mode) => mode,
+    });
     if metadata.is_dir() {
         header.set_entry_type(EntryType::Directory);
         return builder.append_data(&mut header, name, io::empty());
@@ -266,12 +290,6 @@ fn append(
     }
     header.set_entry_type(EntryType::Regular);
     header.set_size(metadata.len());
-    header.set_mode(match modes {
-        Modes::Kept => metadata.mode() & 0o777,
-        Modes::Plain if metadata.mode() & 0o100 != 0 => 0o755,
-        Modes::Plain => 0o644,
-        Modes::Fixed(mode) => mode,
-    });
     let mut content = File::open(source)?.take(metadata.len());
     builder.append_data(&mut header, name, &mut content)?;
     if content.limit() > 0 {

@@ -1,4 +1,4 @@
-//! Turns the `files` that don't fit into a definition into uploads.
+//! Turns the `files` that don't fit into a definition into uploads, and those that ask for it.
 
 use std::collections::BTreeMap;
 use std::fs::{self, Metadata};
@@ -23,21 +23,30 @@ struct Extent {
     files: usize,
 }
 
-/// Returns the indexes of the items to upload: the largest ones, until the others fit. A definition that fits has
-/// none, and so works with any scheduler.
+/// Returns whether an item is uploaded whatever its size is.
+fn asks_for_upload(item: &Value) -> bool {
+    source(item).is_some() && (is_on(item, "upload") || is_on(item, "keep"))
+}
+
+/// Returns whether a key of an item is `true`, in any spelling that the scheduler reads as that.
+pub(super) fn is_on(item: &Value, key: &str) -> bool {
+    let is_yes = |text: &str| matches!(&*text.to_lowercase(), "true" | "yes" | "on");
+    item.get(key)
+        .is_some_and(|it| *it == true || it.as_str().is_some_and(is_yes))
+}
+
+/// Returns the indexes of the items to upload: those that ask for it, and the largest ones until the others fit. A
+/// definition without any works with any scheduler.
 pub(super) fn select(items: &[Value], folder: &Path) -> Vec<usize> {
-    let mut kept: Vec<_> = items
-        .iter()
-        .map(|it| Extent::of(it, folder))
-        .enumerate()
-        .collect();
-    let can_upload = |item: &Value| {
-        source(item).is_some()
-            && item
-                .get("template")
-                .is_none_or(|it| it.is_null() || *it == false)
-    };
-    let mut selected = Vec::new();
+    let (mut selected, mut kept) = (Vec::new(), Vec::new());
+    for (index, item) in items.iter().enumerate() {
+        if asks_for_upload(item) {
+            selected.push(index);
+        } else {
+            kept.push((index, Extent::of(item, folder)));
+        }
+    }
+    let can_upload = |item: &Value| source(item).is_some() && !is_on(item, "template");
     loop {
         if kept.iter().map(|it| it.1.bytes).sum::<u64>() > MAX_FILES_BYTES as u64 {
             kept.sort_by_key(|it| it.1.bytes);
@@ -93,12 +102,20 @@ impl Archives {
     pub(super) fn pack(&mut self, item: &mut Value, folder: &Path) -> Result<(), String> {
         let source = source(item).unwrap_or_default().to_owned();
         let mut keys = item.as_object().cloned().unwrap_or_default();
-        let modes = match keys.remove("mode").filter(|it| !it.is_null()) {
-            Some(mode) => Modes::Fixed(parse_mode(&mode).ok_or("needs a mode such as 644 or 755")?),
-            None => Modes::Plain,
+        if is_on(item, "template") {
+            return Err("is a template, which can't be uploaded or kept".to_owned());
+        }
+        let path = folder.join(&source);
+        let archive = match keys.remove("mode").filter(|it| !it.is_null()) {
+            Some(mode) => {
+                let mode = parse_mode(&mode).ok_or("needs a mode such as 644 or 755")?;
+                Archive::pack_one(path, Modes::Fixed(mode))
+            }
+            // Programs refuse a key that others may read, or need a folder that all may write to.
+            None if is_on(item, "keep") => Archive::pack_as_it_is(path),
+            None => Archive::pack_one(path, Modes::Plain),
         };
-        let archive =
-            Archive::pack_one(folder.join(&source), modes).map_err(|it| it.to_string())?;
+        let archive = archive.map_err(|it| it.to_string())?;
         if let Some(path) = keys.entry("path").or_insert(json!(source)).as_str() {
             // People write a folder as `./site/`, too.
             let steps = Path::new(path)

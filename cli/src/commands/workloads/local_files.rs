@@ -188,7 +188,9 @@ fn is_short_form(definition: &Value) -> bool {
 pub(super) fn source(item: &Value) -> Option<&str> {
     let get = |key: &str| item.get(key).filter(|it| !it.is_null());
     let source = get("from").or(get("path")).unwrap_or(item).as_str();
-    source.filter(|_| INLINE_KEYS.into_iter().all(|key| get(key).is_none()))
+    // `upload: true` asks for an upload, and names none.
+    let is_inline = |key| get(key).is_some() && !(key == "upload" && large_files::is_on(item, key));
+    source.filter(|_| !INLINE_KEYS.into_iter().any(is_inline))
 }
 
 fn embed_one(item: &mut Value, folder: &Path, room: &mut usize) -> Result<(), String> {

@@ -9,14 +9,16 @@ use std::borrow::Cow;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use imbl::OrdMap;
 use messages::v1::environment::{Variable, variable};
-use messages::v1::{TaskInfo, command_info};
+use messages::v1::volume::Mode;
+use messages::v1::{TaskInfo, Volume, command_info};
 use model::sandbox::TASK_FILES_URI;
 use model::secrets::value_of;
+use model::uploads::ArchiveId;
 use serde::Serialize;
 
 use crate::Name;
 use crate::spec::references::{Piece, pieces};
-use crate::spec::{File, FileContent, MAX_FILES_BYTES};
+use crate::spec::{File, FileChanges, FileContent, MAX_FILES_BYTES};
 use crate::state::Secret;
 
 /// Maximum size of a task's files together, with the values of their variables and secrets.
@@ -58,7 +60,7 @@ pub(super) fn attach(
         filled.map_err(|reason| format!("the file '{}' {reason}", file.path))?;
         room -= content.bytes.len();
         Ok(DeliveredFile {
-            path: file.sandbox_path(),
+            path: file.sandbox_path(files),
             mode: file.mode,
             base64: BASE64_STANDARD.encode(content.bytes),
             has_secret: content.has_secret,
@@ -70,7 +72,7 @@ pub(super) fn attach(
     info.data = Some(serde_json::to_vec(&delivery).unwrap_or_default().into());
     command.uris.extend(files.iter().filter_map(|file| {
         Some(command_info::Uri {
-            output_file: Some(file.sandbox_path().into_owned()).filter(|it| it != "."),
+            output_file: Some(file.sandbox_path(files).into_owned()).filter(|it| it != "."),
             ..file.upload(workload)?.uri()
         })
     }));
@@ -79,6 +81,49 @@ pub(super) fn attach(
         value: TASK_FILES_URI.to_owned(),
         ..command_info::Uri::default()
     });
+}
+
+/// An upload that the agent puts into a persistent volume.
+#[derive(Serialize)]
+pub(super) struct Kept<'a> {
+    upload: &'a ArchiveId,
+    /// Its path in the sandbox.
+    source: Cow<'a, str>,
+    /// Its path in the container.
+    target: &'a str,
+}
+
+/// Returns the files with `keep`, as the Mesos containerizer reads them.
+pub(super) fn kept(files: &[File]) -> Vec<Kept<'_>> {
+    let kept = files
+        .iter()
+        .filter_map(|file| match (&file.content, file.changes) {
+            (FileContent::Upload(upload), FileChanges::Kept) => Some(Kept {
+                upload,
+                source: file.sandbox_path(files),
+                target: &file.path,
+            }),
+            _ => None,
+        });
+    kept.collect()
+}
+
+/// Iterates over the mounts of the other files with an absolute path.
+pub(super) fn mounts(files: &[File], is_image_read_only: bool) -> impl Iterator<Item = Volume> {
+    let mounted = files.iter().filter(|it| it.is_mounted());
+    mounted.filter_map(move |file| {
+        let mode = match file.changes {
+            FileChanges::Kept => return None,
+            FileChanges::Lost if !is_image_read_only => Mode::Rw,
+            FileChanges::Lost | FileChanges::Refused => Mode::Ro,
+        };
+        Some(Volume {
+            mode: mode.into(),
+            container_path: file.path.clone(),
+            host_path: Some(file.sandbox_path(files).into_owned()),
+            ..Volume::default()
+        })
+    })
 }
 
 /// The content of a file while it is put together.

@@ -8,10 +8,10 @@ use std::fmt::Write as _;
 
 use messages::v1::linux_info::IpcMode;
 use messages::v1::r_limit_info::RLimit;
-use messages::v1::volume::Mode;
 use messages::v1::{self, ContainerInfo, TaskInfo, command_info};
 use serde::Serialize;
 
+use super::files::{self, Kept};
 use super::task_info::TaskParts;
 use crate::spec::{
     Command, ImageSettings, Network, Probe, Tmpfs, Ulimit, Volume, VolumeSource, stable_hash,
@@ -33,6 +33,8 @@ struct AgentSettings<'a> {
     keeps_user: bool,
     read_only: bool,
     tmpfs: &'a BTreeMap<String, Tmpfs>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    kept: Vec<Kept<'a>>,
 }
 
 /// Completes a task that has its files, if it has an image with Docker's rules.
@@ -54,23 +56,16 @@ pub(super) fn apply(parts: &TaskParts<'_>, info: &mut TaskInfo) {
             .or_else(|| lasting_hostname(parts));
     }
     add_limits(settings, container);
-    let mode = if settings.read_only {
-        Mode::Ro
-    } else {
-        Mode::Rw
-    };
-    let mounted = task.files.iter().filter(|it| it.is_mounted());
-    container.volumes.extend(mounted.map(|file| v1::Volume {
-        mode: mode.into(),
-        container_path: file.path.clone(),
-        host_path: Some(file.sandbox_path().into_owned()),
-        ..v1::Volume::default()
-    }));
+    container
+        .volumes
+        .extend(files::mounts(&task.files, settings.read_only));
     if let Some(docker) = &mut container.docker {
         docker.parameters.extend(parameters(settings));
     }
     let mut checks = parts.revision.spec.health_checks().iter();
-    if !settings.is_empty() || checks.any(|it| matches!(it.probe, Probe::Program(_))) {
+    let kept = files::kept(&task.files);
+    let has_settings = !settings.is_empty() || !kept.is_empty();
+    if has_settings || checks.any(|it| matches!(it.probe, Probe::Program(_))) {
         let requirement = command_info::Uri {
             value: REQUIREMENT_URI.to_owned(),
             ..command_info::Uri::default()
@@ -84,8 +79,9 @@ pub(super) fn apply(parts: &TaskParts<'_>, info: &mut TaskInfo) {
         keeps_user: image.docker_defaults,
         read_only: settings.read_only,
         tmpfs: &settings.tmpfs,
+        kept,
     };
-    if image.docker_defaults || !settings.is_empty() {
+    if image.docker_defaults || has_settings {
         info.labels.get_or_insert_default().labels.push(v1::Label {
             key: LABEL.to_owned(),
             value: serde_json::to_string(&for_agent).ok(),

@@ -1,10 +1,12 @@
 //! The files that a definition brings into the sandbox or the image of each task.
 
 use std::borrow::Cow;
+use std::path::Path;
 
 use model::uploads::{ArchiveId, Upload};
 use serde::{Deserialize, Serialize};
 
+use super::stable_hash;
 use crate::Name;
 
 /// Maximum number of files of a definition.
@@ -16,6 +18,9 @@ pub const MAX_FILES_BYTES: usize = 128 << 10;
 /// The folder in the sandbox from which the files with an absolute path are mounted.
 const MOUNTED_FILES: &str = ".files";
 
+/// The folder in the sandbox for the uploads that must not mix with other files.
+const SEPARATE_FILES: &str = ".separate-files";
+
 /// A file that exists before the task starts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct File {
@@ -25,6 +30,27 @@ pub struct File {
     pub mode: u32,
     /// Its content.
     pub content: FileContent,
+    /// The fate of the task's changes to it.
+    #[serde(default, skip_serializing_if = "FileChanges::are_lost")]
+    pub changes: FileChanges,
+}
+
+/// The fate of a task's changes to one of its files.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum FileChanges {
+    /// They end with the task.
+    #[default]
+    Lost,
+    /// The file is mounted read-only.
+    Refused,
+    /// The file is an upload, and is put into the persistent volume at its path.
+    Kept,
+}
+
+impl FileChanges {
+    fn are_lost(&self) -> bool {
+        *self == Self::Lost
+    }
 }
 
 /// The content of a file.
@@ -64,14 +90,23 @@ impl File {
         }
     }
 
-    /// Returns whether it is mounted at an absolute path in the image.
+    /// Returns whether it has an absolute path in the image.
     pub(crate) fn is_mounted(&self) -> bool {
         self.path.starts_with('/')
     }
 
-    /// Returns the path in the sandbox to which it is written.
-    pub(crate) fn sandbox_path(&self) -> Cow<'_, str> {
-        if self.is_mounted() {
+    /// Returns the path in the sandbox to which it is written. `all` are the files of its task.
+    pub(crate) fn sandbox_path(&self, all: &[Self]) -> Cow<'_, str> {
+        let is_inside = |other: &Self| {
+            other.is_upload()
+                && other.path != self.path
+                && Path::new(&self.path).starts_with(&other.path)
+        };
+        // An uploaded folder hides what another one has at its path.
+        let is_nested = self.is_mounted() && self.is_upload() && all.iter().any(is_inside);
+        if self.changes == FileChanges::Kept || is_nested {
+            format!("{SEPARATE_FILES}/{:016x}", stable_hash(&self.path)).into()
+        } else if self.is_mounted() {
             format!("{MOUNTED_FILES}{}", self.path).into()
         } else {
             self.path.as_str().into()

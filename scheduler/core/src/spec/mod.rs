@@ -27,7 +27,7 @@ use crate::Name;
 
 pub use checks::{Checker, HealthCheck, PortRef, Probe, ReadinessCheck};
 pub use disk::{DiskChoice, DiskKind};
-pub use file::{File, FileContent, MAX_FILES, MAX_FILES_BYTES};
+pub use file::{File, FileChanges, FileContent, MAX_FILES, MAX_FILES_BYTES};
 pub(crate) use fingerprint::{is_fingerprint, stable_hash};
 pub use image_settings::{ImageSettings, Tmpfs, Ulimit};
 pub use job::{After, Job, Trigger};

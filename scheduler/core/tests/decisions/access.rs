@@ -169,6 +169,7 @@ fn each_way_to_the_host_needs_a_rule() {
                     path: "/etc/a".into(),
                     mode: File::DEFAULT_MODE,
                     content: FileContent::Text(String::new()),
+                    changes: Default::default(),
                 });
             }),
             "`containerizer: mesos`",
@@ -247,6 +248,7 @@ fn another_group_is_neither_changed_nor_used_nor_seen() {
         path: "key".to_owned(),
         mode: File::DEFAULT_MODE,
         content: FileContent::Secret(name("blog/key")),
+        changes: Default::default(),
     };
     for request in [
         secret,

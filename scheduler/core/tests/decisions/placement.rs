@@ -288,6 +288,7 @@ fn large_launches_are_divided_among_offers() {
         path: "large".to_owned(),
         mode: File::DEFAULT_MODE,
         content: FileContent::Text("x".repeat(120 << 10)),
+        changes: Default::default(),
     });
     cluster.start(put("web", spec));
     while cluster.launched.is_empty() {

@@ -1,7 +1,7 @@
 //! The key `files`. `mesos deploy` has put the content of files from disk into it already, or uploaded them.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use scheduler_core::spec::{File, FileContent};
+use scheduler_core::spec::{File, FileChanges, FileContent};
 use serde_json::{Value, json};
 
 use crate::field::Field;
@@ -22,6 +22,14 @@ pub(super) fn read(list: &Field<'_>) -> Vec<File> {
     files.into_iter().map(|it| it.0).collect()
 }
 
+/// Returns whether any file has `keep`, which Docker can't do.
+pub(super) fn any_is_kept(list: &Field<'_>) -> bool {
+    let items = list.one_or_more();
+    items
+        .iter()
+        .any(|it| it.value.is_object() && it.get("keep").is_on())
+}
+
 fn file(field: &Field<'_>) -> Option<File> {
     if !field.value.is_object() {
         field.refuse(ONLY_DEPLOY);
@@ -34,11 +42,22 @@ fn file(field: &Field<'_>) -> Option<File> {
             let mode = u32::from_str_radix(text.trim_start_matches("0o"), 8).ok();
             mode.filter(|it| *it <= 0o777)
         });
+    let changes = match (field.get("keep").is_on(), field.get("read_only").is_on()) {
+        (true, true) => {
+            let message = "can't be combined with 'keep': set it on the volume";
+            field.get("read_only").refuse(message);
+            FileChanges::Kept
+        }
+        (true, false) => FileChanges::Kept,
+        (false, true) => FileChanges::Refused,
+        (false, false) => FileChanges::Lost,
+    };
     let content = content(field)?;
     Some(File {
         path: path?.trim_start_matches("./").to_owned(),
         mode: mode.unwrap_or(File::DEFAULT_MODE),
         content,
+        changes,
     })
 }
 
@@ -102,7 +121,12 @@ pub(super) fn write(file: &File) -> Value {
         FileContent::Upload(archive) => json!({"upload": archive}),
     };
     let mode = (file.mode != File::DEFAULT_MODE).then(|| format!("{:03o}", file.mode));
-    extended(content, json!({"path": file.path, "mode": mode}))
+    let flag = |changes| (file.changes == changes).then_some(true);
+    let (keep, read_only) = (flag(FileChanges::Kept), flag(FileChanges::Refused));
+    extended(
+        content,
+        json!({"path": file.path, "mode": mode, "keep": keep, "read_only": read_only}),
+    )
 }
 
 /// Returns a line for each file that differs. No line has a file's content.
@@ -116,6 +140,15 @@ pub(crate) fn differences(old: &[File], new: &[File]) -> Vec<String> {
         };
         if before.content != file.content {
             note(file, "changed");
+        }
+        for (key, changes) in [
+            ("keep", FileChanges::Kept),
+            ("read_only", FileChanges::Refused),
+        ] {
+            let (was, is) = (before.changes == changes, file.changes == changes);
+            if was != is {
+                note(file, &format!("{key} {was} -> {is}"));
+            }
         }
         if before.mode != file.mode {
             note(

@@ -95,3 +95,57 @@ fn a_wrong_file_is_refused_at_its_place() {
         assert!(message.contains(expected), "{message}");
     }
 }
+
+/// Returns a service with an image, and with files in which `UPLOAD` stands for an upload.
+fn in_image(files: &str) -> String {
+    let files = files.replace("UPLOAD", &format!("upload: {}-512", "a".repeat(64)));
+    format!(
+        "service: web\nimage: a\nvolumes: [{{path: /srv/data, size: 1}}]\ntmpfs: /srv/data/tmp\nfiles: {files}"
+    )
+}
+
+#[test]
+fn kept_and_read_only_files_nest_with_volumes_and_are_shown_as_they_were() {
+    let files = "[{path: /srv, UPLOAD, read_only: true}, {path: /srv/data, UPLOAD, keep: true}, \
+                 {path: /srv/data/a, text: x}, {path: /srv/data/b/c, UPLOAD, keep: true}]";
+    let old = workload(&in_image(files));
+    let shown = Shown::new(&old, &old.current);
+    assert_eq!(workload(&shown.text).spec(), old.spec());
+    let new = workload(&in_image(&files.replace(", read_only: true", "")));
+    assert_eq!(
+        differences(old.spec(), new.spec()),
+        ["file /srv: read_only true -> false"]
+    );
+}
+
+#[test]
+fn a_file_that_cannot_be_kept_is_refused() {
+    for (file, expected) in [
+        (
+            "{path: /srv, UPLOAD, keep: true}",
+            "in no persistent volume",
+        ),
+        (
+            "{path: /srv/data/tmp/a, UPLOAD, keep: true}",
+            "in no persistent volume",
+        ),
+        ("{path: /srv/data/a, text: x, keep: true}", "use 'from'"),
+        ("{path: a, UPLOAD, keep: true}", "must be an absolute path"),
+        (
+            "{path: /srv/data, UPLOAD, keep: true, read_only: true}",
+            "set it on the volume",
+        ),
+        ("{path: /srv/data, UPLOAD}", "collides with '/srv/data'"),
+        (
+            "{path: /srv/data, UPLOAD, keep: true}\ncontainerizer: docker",
+            "containerizer: mesos",
+        ),
+    ] {
+        let text = in_image(file);
+        let mistakes = read(&Document::parse(text.as_bytes()).unwrap().value).unwrap_err();
+        assert!(
+            mistakes[0].message.contains(expected),
+            "{file}: {mistakes:?}"
+        );
+    }
+}

@@ -1,6 +1,7 @@
 //! Images and networks on an agent without Docker.
 
 mod compose;
+mod volumes;
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -58,6 +59,11 @@ struct Machine {
 
 impl Machine {
     fn start() -> Option<Self> {
+        Self::with_user("root")
+    }
+
+    /// Starts one whose scheduler has this user.
+    fn with_user(user: &str) -> Option<Self> {
         // The default bridge needs the same plugins.
         Networks::create()?;
         let (network, folder) = (Network::create(1)?, tempfile::tempdir().unwrap());
@@ -68,6 +74,7 @@ impl Machine {
             Process::start(daemon(host, "mesos-scheduler").args([
                 format!("--master={master}"),
                 format!("--work_dir={path}/scheduler"),
+                format!("--user={user}"),
             ])),
         ];
         Some(Self {
