@@ -21,7 +21,7 @@ fn a_chain_of_services_and_jobs_is_deployed_repaired_and_removed() {
         [
             format!("service: shop/db\n{}; touch {path}/db; exec sleep 600\n{}", logs("db"), check("db")),
             format!(
-                "job: shop/migrate\n{}; test -e {path}/fixed || {{ echo no schema; exit 3; }}\non_deploy: true\nafter: db",
+                "job: shop/migrate\n{}; test -e {path}/fixed || {{ echo no schema >&2; exit 3; }}\non_deploy: true\nafter: db",
                 logs("migrate")
             ),
             format!("job: shop/seed\n{}\non_deploy: true\nafter: migrate", logs("seed")),

@@ -79,7 +79,7 @@ pub const CEILINGS_WITH_MOVES: [Ceiling; 1] = [("moves", 2.0)];
 pub const CEILINGS_WITH_NETWORKS: [Ceiling; 1] = [("names", 5.0)];
 
 /// The same for the rule of applications whose parts start in order.
-pub const CEILINGS_WITH_ORDER: [Ceiling; 1] = [("order", 15.0)];
+pub const CEILINGS_WITH_ORDER: [Ceiling; 1] = [("order", 3.0)];
 
 /// The same for the rule of published ports, with UDP and loopback.
 pub const CEILINGS_WITH_PORTS: [Ceiling; 1] = [("requests", 69.0)];
