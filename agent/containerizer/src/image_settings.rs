@@ -37,6 +37,8 @@ pub(crate) struct ImageSettings {
     pub(crate) tmpfs: BTreeMap<PathBuf, Tmpfs>,
     /// The uploads to put into its persistent volumes.
     pub(crate) kept: Vec<Kept>,
+    /// The folder in which the command starts, in place of the image's.
+    pub(crate) working_dir: Option<String>,
 }
 
 /// Returns the value of the label. Of several, the last one counts.

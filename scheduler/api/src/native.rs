@@ -119,6 +119,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
             name(path)?,
             call.request.body().to_vec().into(),
         ))),
+        ("POST", ["compare-secret", path @ ..]) => compare_secret(call, &name(path)?),
         ("POST", ["restart-users", path @ ..]) => restart_users(call, &name(path)?),
         ("DELETE", ["secrets", path @ ..]) => {
             Ok(Reply::empty_after(Request::RemoveSecret(name(path)?)))
@@ -286,6 +287,16 @@ fn change_group(
         none if none.is_empty() => Err(Error::new(404, format!("'{group}' has no services"))),
         changes => Ok(receipt(call.deploy(changes)?, Vec::new())),
     }
+}
+
+/// Answers whether a secret has the value in the body. A client that may change it could also read it with a task.
+fn compare_secret(call: &Call<'_>, secret: &Name) -> Handled {
+    if !call.rights.may_change(secret) {
+        let message = format!("Only a client that may change '{secret}' can compare it");
+        return Err(Error::new(403, message));
+    }
+    let (stored, value) = (call.state.secrets.get(secret), call.request.body().to_vec());
+    ok(&stored.is_some_and(|it| it.value == value.into()))
 }
 
 /// Restarts the services that use a secret, in one deployment. The receipt has their names.

@@ -16,14 +16,19 @@ const MAX_SHOWN_CHARS: usize = 200;
 pub fn differences(old: &Spec, new: &Spec) -> Vec<String> {
     let (mut old, mut new) = (old.clone(), as_successor(old, new));
     let [before, after] = [&mut old, &mut new].map(|it| std::mem::take(&mut it.task.files));
-    let [expanded, expands] =
-        [&mut old, &mut new].map(|it| std::mem::take(&mut it.task.expands_addresses));
+    let [expanded, expands] = [&mut old, &mut new].map(|it| {
+        let usual = it.task.refers_to_addresses();
+        std::mem::replace(&mut it.task.expands_addresses, usual)
+    });
     let mut lines = of_settings(&old, &new);
     if expands && !expanded && lines.is_empty() {
         lines.push(
             "${NAME} takes the variables of uses and ports, from the next start of an instance"
                 .to_owned(),
         );
+    }
+    if expanded && !expands && new.task.expands_addresses {
+        lines.push("expand: true -> false, from the next start of an instance".to_owned());
     }
     lines.extend(short::files::differences(&before, &after));
     lines.extend(of_image_rules(&old, &new).map(str::to_owned));

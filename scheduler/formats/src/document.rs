@@ -1,8 +1,10 @@
 //! JSON and YAML texts, and the line of each field in them.
 
+mod events;
 mod json;
 #[cfg(test)]
 mod tests;
+pub mod tree;
 mod yaml;
 
 use std::hash::{DefaultHasher, Hasher as _};
@@ -67,7 +69,7 @@ impl Document {
         let text = decode(bytes)?;
         let parsed = match text.trim_start().starts_with(['{', '[', '/']) {
             true => json::parse(&text).map_err(advise_on_json),
-            false => yaml::parse(&text),
+            false => events::parse(&text, yaml::build),
         };
         parsed.or_else(|cause| match hints::foreign::of_text(&text) {
             Some(advice) => error(1, advice),

@@ -29,9 +29,9 @@ mod written;
 
 pub use definitions::{Definition, Definitions, GroupKeys, Settings};
 pub use difference::differences;
-pub use document::{Document, MAX_DOCUMENT_BYTES, SyntaxError};
+pub use document::{Document, MAX_DOCUMENT_BYTES, SyntaxError, tree};
 pub use finding::{Finding, Origins};
-pub use shown::Shown;
+pub use shown::{Shown, service_file};
 pub use variables::{Expanded, Variables};
 
 use field::Field;

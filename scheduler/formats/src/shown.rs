@@ -34,10 +34,8 @@ impl Shown {
     pub fn new(workload: &Workload, revision: &Arc<Revision>) -> Self {
         let spec = &revision.spec;
         if is_short_form(spec) {
-            let documents = variables::escaped(shortest(short::write(&workload.name, spec), spec));
-            let texts = documents.iter().map(|it| yaml::write(it, short::KEY_ORDER));
             return Self {
-                text: Vec::from_iter(texts).join("---\n"),
+                text: service_file([shortest(short::write(&workload.name, spec), spec)]),
                 is_complete: true,
             };
         }
@@ -55,6 +53,13 @@ impl Shown {
             is_complete: read.is_some_and(|it| is_same(spec, &it.spec)),
         }
     }
+}
+
+/// Writes definitions in the short form as a YAML file, in which no text is taken for a variable.
+pub fn service_file(definitions: impl IntoIterator<Item = Value>) -> String {
+    let documents = definitions.into_iter().flat_map(variables::escaped);
+    let texts = documents.map(|it| yaml::write(&it, short::KEY_ORDER));
+    texts.collect::<Vec<_>>().join("---\n")
 }
 
 /// Leaves out each key without which the definition reads the same. So only the reader knows the

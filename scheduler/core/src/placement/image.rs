@@ -35,6 +35,8 @@ struct AgentSettings<'a> {
     tmpfs: &'a BTreeMap<String, Tmpfs>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     kept: Vec<Kept<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    working_dir: Option<&'a str>,
 }
 
 /// Completes a task that has its files, if it has an image with Docker's rules.
@@ -80,6 +82,7 @@ pub(super) fn apply(parts: &TaskParts<'_>, info: &mut TaskInfo) {
         read_only: settings.read_only,
         tmpfs: &settings.tmpfs,
         kept,
+        working_dir: settings.working_dir.as_deref(),
     };
     if image.docker_defaults || has_settings {
         info.labels.get_or_insert_default().labels.push(v1::Label {
@@ -162,7 +165,8 @@ fn parameters(settings: &ImageSettings) -> impl Iterator<Item = v1::Parameter> {
     let read_only = settings.read_only.then(|| ("read-only", "true".to_owned()));
     let tmpfs = settings.tmpfs.iter();
     let tmpfs = tmpfs.map(|(path, options)| ("tmpfs", tmpfs_option(path, options)));
-    let all = init.into_iter().chain(read_only).chain(tmpfs);
+    let folder = settings.working_dir.clone().map(|it| ("workdir", it));
+    let all = init.into_iter().chain(read_only).chain(tmpfs).chain(folder);
     all.map(|(key, value)| v1::Parameter {
         key: key.to_owned(),
         value,

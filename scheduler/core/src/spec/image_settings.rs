@@ -22,6 +22,9 @@ pub struct ImageSettings {
     pub tmpfs: BTreeMap<String, Tmpfs>,
     /// Resource limits of each process, by Docker's names for them.
     pub ulimits: BTreeMap<String, Ulimit>,
+    /// The folder in which the command starts, in place of the image's `WORKDIR`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub working_dir: Option<String>,
 }
 
 impl ImageSettings {

@@ -28,7 +28,7 @@ impl Name {
     /// Returns its name in its group's network: `db` for `team/shop/db`.
     pub(crate) fn host_name(&self) -> Result<HostName, ValueError> {
         let last = self.as_str().rsplit('/').next().unwrap_or_default();
-        last.parse()
+        last.to_ascii_lowercase().parse()
     }
 
     /// Returns the name by which agents know the network of this group.

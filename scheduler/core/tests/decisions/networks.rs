@@ -355,7 +355,10 @@ fn changes_after_which_a_name_could_not_work_are_refused() {
     let outsider = using(service("outsider", 1, |_| {}), "shop/db");
     for (change, expected) in [
         (put("db", member("db", "a0")), "needs a group"),
-        (put("shop/DB", member("db", "a0")), "can't be a host name"),
+        (
+            put("shop/localhost", member("db", "a0")),
+            "can't be a host name",
+        ),
         (put("shop/twin", twin), "which 'shop/db' has"),
         (put("shop/db", service("db", 1, |_| {})), "change both"),
         (Change::Remove(name("shop/db")), "'shop/app' uses 'shop/db'"),

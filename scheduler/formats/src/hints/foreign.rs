@@ -2,10 +2,8 @@
 
 use serde_json::Value;
 
-const COMPOSE: &str = "is a file of Docker Compose: write a document `service: NAME` for each \
-    service, with `---` between them. `image`, `entrypoint` and `env_file` stay, `command` becomes a list, \
-    `environment` becomes `env`, `depends_on` becomes `uses`, and \"8000:80\" becomes {publish: 8000, container: 80}. \
-    Set `mem`, which is only 32 MB by default. See docs/start/other-systems.md";
+const COMPOSE: &str = "is a file of Docker Compose, which only `mesos deploy FILE` reads, and not together with \
+    service files. See docs/run/compose.md";
 
 const NOMAD: &str = "is a job of Nomad: write a document `service: NAME` or `job: NAME` in YAML for \
     each task, with `image`, `command`, `env`, `cpus` and `mem`. `count` becomes `instances`, and \

@@ -22,6 +22,7 @@ const SYNONYMS: &[(&str, &str)] = &[
     ),
     ("ready", "readiness readinessprobe readinesschecks"),
     ("ports", "expose portmappings portdefinitions containerport"),
+    ("working_dir", "workingdir workdir"),
     ("volumes", "mounts volumemounts"),
     ("files", "configs templates"),
     ("fetch", "uris artifact artifacts"),
@@ -104,11 +105,6 @@ const ADVICE: &[(&str, &str, &str)] = &[
         "image",
         "build",
         "build and push the image first, and name it in 'image'",
-    ),
-    (
-        "image",
-        "workingdir workdir",
-        "start 'command' with `cd FOLDER &&`",
     ),
     (
         "env",

@@ -12,9 +12,11 @@ const BEFORE_PORT: [&str; 5] = ["http.server", "runserver", "0.0.0.0", "--listen
 /// The ends of the variables that `uses` gives.
 const ADDRESS_ENDINGS: [&str; 3] = ["_ADDRESS", "_HOST", "_PORT"];
 
-pub(super) fn check(field: &Field<'_>, task: &Task, is_service: bool) {
+pub(super) fn check(field: &Field<'_>, task: &Task, is_service: bool, expands: bool) {
     let variables = task.variables();
-    check_env(&field.get("env"), task, &variables);
+    if expands {
+        check_env(&field.get("env"), task, &variables);
+    }
     check_templates(&field.get("files"), task, &variables, is_service);
     check_volumes(&field.get("volumes"), task);
     let command = field.get("command");
@@ -28,7 +30,7 @@ pub(super) fn check(field: &Field<'_>, task: &Task, is_service: bool) {
             arguments: words, ..
         } => {
             // A word with a space may be a script, whose shell replaces its variables.
-            for word in words.iter().filter(|it| !it.contains(' ')) {
+            for word in words.iter().filter(|it| expands && !it.contains(' ')) {
                 check_references(&command, word, task, &variables);
             }
             words.join(" ")

@@ -8,13 +8,14 @@ use serde_json::{Value, json};
 
 use crate::field::Field;
 
-const KEYS: [&str; 6] = [
+const KEYS: [&str; 7] = [
     "hostname",
     "init",
     "read_only",
     "shm_size",
     "tmpfs",
     "ulimits",
+    "working_dir",
 ];
 
 /// The highest mode of a folder, with the sticky bit and that for its group.
@@ -41,6 +42,9 @@ pub(super) fn read(field: &Field<'_>) -> ImageSettings {
             .entries()
             .filter_map(|(name, it)| Some((name, ulimit(&it)?)))
             .collect(),
+        working_dir: field.get("working_dir").parse("an absolute path", |it| {
+            (it.starts_with('/') && !it.contains('\0')).then(|| it.to_owned())
+        }),
     }
 }
 
@@ -126,6 +130,7 @@ pub(super) fn write(settings: &ImageSettings) -> Value {
         "shm_size": settings.shm_megabytes,
         "tmpfs": settings.tmpfs.iter().map(|(path, it)| write_tmpfs(path, it)).collect::<Value>(),
         "ulimits": ulimits.collect::<Value>(),
+        "working_dir": settings.working_dir,
     })
 }
 

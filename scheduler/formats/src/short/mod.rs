@@ -30,8 +30,9 @@ pub(crate) fn read(field: &Field<'_>, scope: &Scope<'_>, found: &mut Definitions
         let mut task = task::read(field, is_service);
         private_network::read(field, &mut task);
         task.uses = scope.uses(name.as_ref(), field);
-        task.expands_addresses = task.refers_to_addresses();
-        doubts::check(field, &task, is_service);
+        let expands = field.get("expand").flag().unwrap_or(true);
+        task.expands_addresses = expands && task.refers_to_addresses();
+        doubts::check(field, &task, is_service, expands);
         let kept = name.as_ref().and_then(|it| kept_count(field, it, scope));
         found.kept_counts.extend(name.clone().zip(kept));
         let kind = match is_service {

@@ -1,7 +1,8 @@
-//! The key `private_network`, and the defaults that it changes.
+//! The keys `private_network` and `aliases`, and the defaults that they change.
 
 use std::collections::BTreeSet;
 
+use group_network::HostName;
 use scheduler_core::Name;
 use scheduler_core::spec::{
     Command, Container, Engine, HostPort, ImageRules, Network, PrivateNetwork, Problem, Task,
@@ -19,10 +20,16 @@ pub(super) fn read(field: &Field<'_>, task: &mut Task) {
     if key.is_set() {
         key.clone().gives(KEY);
     }
+    let aliases = field.get("aliases");
     if !key.is_on() {
-        return;
+        return aliases.forbid("needs `private_network: true`");
     }
-    task.private_network = Some(PrivateNetwork::default());
+    let alias = |field: &Field<'_>| {
+        let name = field.text()?.to_ascii_lowercase().parse::<HostName>();
+        name.map_err(|error| field.refuse(error.to_string())).ok()
+    };
+    let aliases = aliases.one_or_more().iter().filter_map(alias).collect();
+    task.private_network = Some(PrivateNetwork { aliases });
     if !field.has("network") {
         task.network = Network::Bridge;
     }

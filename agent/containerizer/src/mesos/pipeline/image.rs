@@ -188,8 +188,9 @@ impl Pipeline {
             kept: self.image_settings.kept.clone(),
         });
         // Without a working directory, Docker starts in the root folder, and Apache Mesos in the sandbox.
-        let folder =
-            Some(&settings.working_dir).filter(|it| !it.is_empty() || self.follows_docker());
+        let chosen = self.image_settings.working_dir.as_ref();
+        let folder = Some(chosen.unwrap_or(&settings.working_dir))
+            .filter(|it| !it.is_empty() || self.follows_docker());
         Ok(Inside {
             sandbox,
             folder: folder.map(|folder| Path::new("/").join(folder)),

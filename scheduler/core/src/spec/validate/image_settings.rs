@@ -17,7 +17,7 @@ impl Problems {
         self.require(
             settings.is_empty() || task.image_like_docker().is_some(),
             "container",
-            "must keep its image for 'hostname', 'init', 'read_only', 'shm_size', 'tmpfs' and 'ulimits': \
+            "must keep its image for 'hostname', 'init', 'read_only', 'shm_size', 'tmpfs', 'ulimits' and 'working_dir': \
              change it with `mesos deploy`",
         );
         self.require(
