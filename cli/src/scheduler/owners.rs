@@ -6,7 +6,6 @@ use std::error::Error;
 use client::cluster::{Cluster, ClusterError};
 use futures_util::future::join_all;
 use scheduler_core::Name;
-use scheduler_formats::Definitions;
 use scheduler_formats::status::Status;
 
 use super::{CHOICE, Scheduler, SchedulerError, Selection, Workloads as _};
@@ -58,10 +57,10 @@ pub(crate) async fn owner<'a>(
     .into())
 }
 
-/// Returns the scheduler that has some of the definitions, or else their groups.
+/// Returns the scheduler that has some of these services and jobs, or else their groups.
 pub(crate) async fn for_deployment<'a>(
     cluster: &'a Cluster,
-    found: &Definitions,
+    names: impl Iterator<Item = &str> + Clone,
 ) -> Result<Scheduler<'a>, Box<dyn Error>> {
     let candidates = candidates(cluster).await?;
     if candidates.len() < 2 {
@@ -81,7 +80,7 @@ pub(crate) async fn for_deployment<'a>(
     let by_name: fn(&str) -> &str = |name| name;
     let by_group: fn(&str) -> &str = |name| name.split('/').next().unwrap_or(name);
     for key in [by_name, by_group] {
-        let wanted = BTreeSet::from_iter(found.workloads.iter().map(|it| key(it.name.as_str())));
+        let wanted = BTreeSet::from_iter(names.clone().map(key));
         let has_one = |it: &(_, &Vec<Status>)| it.1.iter().any(|it| wanted.contains(key(&it.name)));
         match Vec::from_iter(candidates.iter().zip(&lists).filter(has_one))[..] {
             [] => {}

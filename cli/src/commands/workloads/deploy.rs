@@ -3,12 +3,17 @@
 use std::error::Error;
 
 use clap::Args;
+use client::cluster::Cluster;
 use http::Method;
+use scheduler_compose::is_compose;
 use scheduler_formats::Definitions;
 use scheduler_formats::status::{Receipt, Status};
+use serde_json::Value;
 
+use super::compose::{ComposeArguments, Group};
+use super::disk::Disk;
 use super::rollout::Watch;
-use super::sources::SourceArguments;
+use super::sources::{SourceArguments, Sources, refuse};
 use crate::output::status::headline;
 use crate::output::{note, print_hint, print_text};
 use crate::scheduler::{Scheduler, SchedulerError, Workloads as _, owners};
@@ -22,43 +27,81 @@ pub(crate) struct Deploy {
     dry_run: bool,
     #[command(flatten)]
     watch: Watch,
+    #[command(flatten)]
+    compose: ComposeArguments,
 }
 
 impl Deploy {
-    pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
-        let sources = self.sources.read().map_err(refuse)?;
-        for warning in &sources.warnings {
-            note(&format!("warning: {warning}"));
+    pub(super) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+        let disk = Disk::default();
+        if self.sources.files.iter().any(|it| is_compose(it, &disk)) {
+            return self.run_compose(cluster, &disk).await;
         }
-        let found = scheduler_formats::read(&sources.definitions)
-            .map_err(|all| refuse(all.iter().map(|it| sources.describe(&it.path, &it.message))))?;
-
-        let scheduler = &owners::for_deployment(scheduler.cluster, &found).await?;
+        let sources = self.sources.read(&disk).map_err(refuse)?;
+        if self.compose.are_given() {
+            return Err("--project-name, --profile, --env-file and --print need a Compose file, which has the key `services`".into());
+        }
+        let found = sources.check()?;
+        let names = found.workloads.iter().map(|it| it.name.as_str());
+        let scheduler = &owners::for_deployment(cluster, names).await?;
         if !self.dry_run {
-            let sent = sources.archives.send(scheduler, &found).await;
-            sent.map_err(|error| refuse([error.to_string()]))?;
+            send_uploads(scheduler, &sources, &found).await?;
         }
-        let path = format!("workloads?force=true&dryRun={}", self.dry_run);
-        let body = sources.definitions.to_string().into();
-        let receipt: Receipt = match scheduler.call(Method::POST, &path, body).await {
-            Err(SchedulerError::Refused { body, .. }) if !body.details.is_empty() => {
-                let details = body.details.iter();
-                let mistakes = details.map(|it| sources.describe(&it.path, &it.errors.join("; ")));
-                return Err(refuse(mistakes).into());
-            }
-            result => result?,
-        };
+        let receipt = submit(scheduler, &sources, &sources.definitions, self.dry_run).await?;
+        self.follow(scheduler, &sources, &found, receipt).await
+    }
+
+    async fn run_compose(&self, cluster: &Cluster, disk: &Disk) -> Result<(), Box<dyn Error>> {
+        if self.sources.has_variables() {
+            return Err("A Compose file takes no --var and no --var-file: set its variables in the environment, or use --env-file".into());
+        }
+        let project = self.compose.read(&self.sources.files, disk)?;
+        let mut group = Group::new(&project, cluster).await?;
+        if self.compose.print {
+            return group.print(cluster).await;
+        }
+        let scheduler = &group.look_up(cluster).await?;
+        let (sources, secrets) = (group.sources()?, &group.secrets);
+        let found = sources.check()?;
+        // A dry run comes first, so that a project that is refused leaves no secret and no upload.
+        let trial = submit(
+            scheduler,
+            &sources,
+            &secrets.without_new(&sources.definitions),
+            true,
+        )
+        .await?;
+        if self.dry_run {
+            return self.follow(scheduler, &sources, &found, trial).await;
+        }
+        send_uploads(scheduler, &sources, &found).await?;
+        secrets.store(scheduler).await?;
+        let receipt = submit(scheduler, &sources, &sources.definitions, false).await?;
+        self.follow(scheduler, &sources, &found, receipt).await?;
+        secrets.prune(scheduler).await;
+        Ok(())
+    }
+
+    /// Prints the accepted changes, and follows their deployment.
+    async fn follow(
+        &self,
+        scheduler: &Scheduler<'_>,
+        sources: &Sources,
+        found: &Definitions,
+        receipt: Receipt,
+    ) -> Result<(), Box<dyn Error>> {
         for (path, text) in &receipt.warnings {
             note(&format!("warning: {}", sources.describe(path, text)));
         }
-        for line in receipt.changes.iter().skip(receipt.warnings.len()) {
+        let changes = receipt.changes.iter().skip(receipt.warnings.len());
+        for line in sources.summary.iter().chain(changes) {
             print_text(&format!("{line}\n"))?;
         }
         if self.dry_run {
             return print_text("That was a dry run: nothing was changed.\n");
         }
         self.watch.follow(scheduler, receipt.deployment).await?;
-        self.conclude(scheduler, &found).await
+        self.conclude(scheduler, found).await
     }
 
     /// Prints the state of the files' workloads. An unchanged service may still be in an earlier
@@ -92,7 +135,40 @@ impl Deploy {
     }
 }
 
-fn refuse(mistakes: impl IntoIterator<Item = String>) -> String {
-    let lines = mistakes.into_iter().map(|it| it + "\n");
-    String::from_iter(lines) + "Nothing was changed."
+async fn send_uploads(
+    scheduler: &Scheduler<'_>,
+    sources: &Sources,
+    found: &Definitions,
+) -> Result<(), String> {
+    let sent = sources.archives.send(scheduler, found).await;
+    sent.map_err(|error| refuse([error.to_string()]))
+}
+
+/// Posts definitions. A refusal names their places in `sources`.
+async fn submit(
+    scheduler: &Scheduler<'_>,
+    sources: &Sources,
+    definitions: &Value,
+    is_dry_run: bool,
+) -> Result<Receipt, Box<dyn Error>> {
+    let path = format!("workloads?force=true&dryRun={is_dry_run}");
+    match scheduler
+        .call(Method::POST, &path, definitions.to_string().into())
+        .await
+    {
+        Err(SchedulerError::Refused { body, .. }) if !body.details.is_empty() => {
+            let details = body.details.iter();
+            let mistakes = details.map(|it| sources.describe(&it.path, &it.errors.join("; ")));
+            Err(refuse(mistakes).into())
+        }
+        Err(
+            error @ SchedulerError::Refused {
+                status: 400..500, ..
+            },
+        ) => match sources.describe_refusal(&error.to_string()) {
+            Some(mistake) => Err(refuse([mistake]).into()),
+            None => Err(error.into()),
+        },
+        result => Ok(result?),
+    }
 }

@@ -2,7 +2,9 @@
 
 mod addresses;
 mod change;
+mod compose;
 mod deploy;
+mod disk;
 mod env_file;
 mod large_files;
 mod local_files;
@@ -26,7 +28,7 @@ use crate::scheduler::{Scheduler, owners};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Creates or changes the services and jobs in files.
+    /// Creates or changes the services and jobs in service files, or in a Compose file.
     Deploy(deploy::Deploy),
     /// Lists services, jobs and batches, or shows one, or those of a group.
     Status(status::Show),
@@ -85,7 +87,7 @@ impl Command {
             None => Scheduler::new(cluster),
         };
         match self {
-            Self::Deploy(command) => command.run(scheduler).await,
+            Self::Deploy(command) => command.run(cluster).await,
             Self::Status(command) => command.run(scheduler).await,
             Self::Show(command) => command.run(scheduler).await,
             Self::History(command) => command.run(scheduler).await,

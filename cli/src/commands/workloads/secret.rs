@@ -47,8 +47,8 @@ enum Action {
 }
 
 #[derive(Deserialize)]
-struct Listed {
-    name: String,
+pub(super) struct Listed {
+    pub(super) name: String,
     changed: String,
 }
 

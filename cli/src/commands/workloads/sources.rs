@@ -1,16 +1,18 @@
 //! The files of one `mesos deploy`, as one list of definitions.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
-use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use clap::Args;
-use scheduler_formats::{Document, Finding, MAX_DOCUMENT_BYTES, Variables};
+use scheduler_compose::{Files as _, Origins, Translation};
+use scheduler_formats::{Definitions, Document, Finding, MAX_DOCUMENT_BYTES, Variables};
 use serde_json::Value;
 
+use super::disk::Disk;
 use super::large_files::Archives;
 use super::local_files;
+use crate::output::note;
 
 /// The endings of the files that are taken from a folder.
 const ENDINGS: [&str; 3] = ["yaml", "yml", "json"];
@@ -18,10 +20,10 @@ const ENDINGS: [&str; 3] = ["yaml", "yml", "json"];
 /// The arguments that name definitions.
 #[derive(Debug, Args)]
 pub(crate) struct SourceArguments {
-    /// Service files (YAML or JSON), or files with Marathon's or Chronos' JSON, or folders of
-    /// them. `-` is standard input.
+    /// Service files (YAML or JSON), Compose files, or files with Marathon's or Chronos' JSON, or
+    /// folders of them. `-` is standard input.
     #[arg(required = true, value_name = "FILE")]
-    files: Vec<PathBuf>,
+    pub(super) files: Vec<PathBuf>,
     /// Sets a variable, which the files use as `${{ NAME }}`. Overrides `--var-file`.
     #[arg(long, value_name = "NAME=VALUE", value_parser = assignment)]
     var: Vec<(String, String)>,
@@ -40,12 +42,22 @@ pub(super) fn assignment(text: &str) -> Result<(String, String), &'static str> {
 pub(super) struct Sources {
     /// The list of definitions.
     pub(super) definitions: Value,
-    pub(super) warnings: Vec<String>,
+    warnings: Vec<String>,
+    /// Lines to print once the definitions are accepted.
+    pub(super) summary: Vec<String>,
     /// The uploads that the definitions name.
     pub(super) archives: Archives,
-    files: Vec<Source>,
-    /// The index of each definition's file, and its path in that file.
-    places: Vec<(usize, String)>,
+    places: Places,
+}
+
+/// The places at which the definitions were written.
+enum Places {
+    Files {
+        files: Vec<Source>,
+        /// The index of each definition's file, and its path in that file.
+        places: Vec<(usize, String)>,
+    },
+    Compose(Origins),
 }
 
 struct Source {
@@ -54,11 +66,15 @@ struct Source {
 }
 
 impl SourceArguments {
+    pub(super) fn has_variables(&self) -> bool {
+        !self.var.is_empty() || !self.var_file.is_empty()
+    }
+
     /// Reads the files, or returns their mistakes.
-    pub(super) fn read(&self) -> Result<Sources, Vec<String>> {
-        let mut variables = self.variables().map_err(|mistake| vec![mistake])?;
+    pub(super) fn read(&self, disk: &Disk) -> Result<Sources, Vec<String>> {
+        let mut variables = self.variables(disk).map_err(|mistake| vec![mistake])?;
         let files = self
-            .read_files(&variables)
+            .read_files(&variables, disk)
             .map_err(|mistake| vec![mistake])?;
         for file in &files {
             (variables.add_defaults(&file.document.value))
@@ -99,15 +115,15 @@ impl SourceArguments {
             true => Ok(Sources {
                 definitions: Value::Array(definitions),
                 warnings,
+                summary: Vec::new(),
                 archives,
-                files,
-                places,
+                places: Places::Files { files, places },
             }),
             false => Err(mistakes),
         }
     }
 
-    fn read_files(&self, variables: &Variables) -> Result<Vec<Source>, String> {
+    fn read_files(&self, variables: &Variables, disk: &Disk) -> Result<Vec<Source>, String> {
         let mut paths = Vec::new();
         for path in &self.files {
             match path.is_dir() {
@@ -116,7 +132,7 @@ impl SourceArguments {
             }
         }
         let mut room = MAX_DOCUMENT_BYTES;
-        let all = Vec::from_iter(paths.iter().map(|it| Source::read(it, &mut room)));
+        let all = Vec::from_iter(paths.iter().map(|it| Source::read(it, disk, &mut room)));
         let delivered = delivered_files(&Vec::from_iter(all.iter().flatten()), variables.clone());
         let has_definitions = |path: &PathBuf| {
             self.files.contains(path)
@@ -148,10 +164,10 @@ impl SourceArguments {
         }
     }
 
-    fn variables(&self) -> Result<Variables, String> {
+    fn variables(&self, disk: &Disk) -> Result<Variables, String> {
         let (mut variables, mut room) = (Variables::default(), MAX_DOCUMENT_BYTES);
         for path in &self.var_file {
-            let file = Source::read(path, &mut room)?;
+            let file = Source::read(path, disk, &mut room)?;
             (variables.set_all(&file.document.value)).map_err(|it| file.describe(&it))?;
         }
         for (name, value) in &self.var {
@@ -182,20 +198,70 @@ fn delivered_files(files: &[&Source], mut variables: Variables) -> BTreeSet<Path
     delivered
 }
 
+/// Joins mistakes into the error of the command.
+pub(super) fn refuse(mistakes: impl IntoIterator<Item = String>) -> String {
+    let lines = mistakes.into_iter().map(|it| it + "\n");
+    String::from_iter(lines) + "Nothing was changed."
+}
+
 impl Sources {
+    /// Reads the files that the translation of a Compose project in `folder` names.
+    pub(super) fn of_compose(
+        mut translation: Translation,
+        folder: &Path,
+    ) -> Result<Self, Vec<String>> {
+        let (mut room, mut archives) = (MAX_DOCUMENT_BYTES, Archives::default());
+        let mut mistakes = Vec::new();
+        for (index, definition) in translation.definitions.iter_mut().enumerate() {
+            for it in local_files::embed(definition, folder, &mut room, &mut archives) {
+                mistakes.push(
+                    translation
+                        .origins
+                        .describe(&format!("({index}){}", it.path), &it.message),
+                );
+            }
+        }
+        if !mistakes.is_empty() {
+            return Err(mistakes);
+        }
+        Ok(Self {
+            definitions: translation.definitions.into(),
+            warnings: translation.warnings,
+            summary: translation.mounts,
+            archives,
+            places: Places::Compose(translation.origins),
+        })
+    }
+
+    /// Prints the warnings, and checks the definitions as far as that needs no scheduler.
+    pub(super) fn check(&self) -> Result<Definitions, String> {
+        for warning in &self.warnings {
+            note(&format!("warning: {warning}"));
+        }
+        scheduler_formats::read(&self.definitions)
+            .map_err(|all| refuse(all.iter().map(|it| self.describe(&it.path, &it.message))))
+    }
+
+    /// Describes a refusal of the scheduler that has no path. Returns `None` if there is nothing to add.
+    pub(super) fn describe_refusal(&self, message: &str) -> Option<String> {
+        match &self.places {
+            Places::Files { .. } => None,
+            Places::Compose(origins) => Some(origins.describe_refusal(message)),
+        }
+    }
+
     /// Describes a remark about the field at `path` in the list, with its file and line.
     pub(super) fn describe(&self, path: &str, message: &str) -> String {
+        let (files, places) = match &self.places {
+            Places::Files { files, places } => (files, places),
+            Places::Compose(origins) => return origins.describe(path, message),
+        };
         let locate = || {
             let (index, rest) = path.trim_start_matches(['/', '(']).split_once(')')?;
-            let (file, start) = self.places.get(index.parse::<usize>().ok()?)?;
-            Some((self.files.get(*file)?, format!("{start}{rest}")))
+            let (file, start) = places.get(index.parse::<usize>().ok()?)?;
+            Some((files.get(*file)?, format!("{start}{rest}")))
         };
-        let only = || {
-            Some((
-                self.files.first().filter(|_| self.files.len() == 1)?,
-                String::new(),
-            ))
-        };
+        let only = || Some((files.first().filter(|_| files.len() == 1)?, String::new()));
         let message = message.to_owned();
         match locate().or_else(only) {
             Some((file, path)) => file.describe(&Finding { path, message }),
@@ -206,17 +272,11 @@ impl Sources {
 
 impl Source {
     /// Reads a file, and takes its size from `room`.
-    fn read(path: &Path, room: &mut usize) -> Result<Self, String> {
-        let (name, mut bytes) = (path.display(), Vec::new());
-        let input: io::Result<Box<dyn Read>> = match path.to_str() {
-            Some("-") => Ok(Box::new(io::stdin())),
-            _ => File::open(path).map(|file| Box::new(file) as _),
-        };
-        let read = input.and_then(|it| {
-            it.take(MAX_DOCUMENT_BYTES as u64 + 1)
-                .read_to_end(&mut bytes)
-        });
-        read.map_err(|error| format!("Can't read {name}: {error}"))?;
+    fn read(path: &Path, disk: &Disk, room: &mut usize) -> Result<Self, String> {
+        let name = path.display();
+        let bytes = disk
+            .read(path)
+            .map_err(|error| format!("Can't read {name}: {error}"))?;
         let document = Document::parse(&bytes);
         let document = document.map_err(|it| format!("{name}:{}: {}", it.line, it.message))?;
         *room = room.checked_sub(bytes.len()).ok_or_else(|| {

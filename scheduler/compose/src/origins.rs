@@ -1,0 +1,96 @@
+//! The way from a path in the short form back to a file, a line and a key of Compose.
+
+use std::collections::BTreeMap;
+
+use crate::node::Place;
+
+/// The places in the Compose files from which the parts of a translation come.
+#[derive(Debug, Default)]
+pub struct Origins(pub(crate) Vec<ServiceOrigins>);
+
+#[derive(Debug)]
+pub(crate) struct ServiceOrigins {
+    /// The name in the scheduler.
+    pub(crate) name: String,
+    pub(crate) place: Place,
+    /// The places of its parts, by paths such as `/ports(0)`.
+    pub(crate) parts: BTreeMap<String, Place>,
+    /// The places of the ports and paths that need a right, by the words with which a refusal names them.
+    pub(crate) guarded: BTreeMap<String, Place>,
+}
+
+impl Origins {
+    /// Describes a remark about a path in the list of definitions, such as `(2)/ports(0)`.
+    pub fn describe(&self, path: &str, message: &str) -> String {
+        let locate = || {
+            let (index, rest) = path.trim_start_matches(['/', '(']).split_once(')')?;
+            Some((self.0.get(index.parse::<usize>().ok()?)?, rest))
+        };
+        let Some((service, path)) = locate() else {
+            return format!("The project {message}");
+        };
+        let ends = path
+            .match_indices(['/', '('])
+            .map(|it| it.0)
+            .chain([path.len()]);
+        let mut splits = ends.rev().map(|it| path.split_at(it));
+        let found = splits.find_map(|(head, rest)| Some((service.parts.get(head)?, rest)));
+        let (place, rest) = found.unwrap_or((&service.place, path));
+        let words = rest.split('/').skip(1).chain([message]);
+        format!(
+            "{place} {}",
+            service.hide_values(place, &words.collect::<Vec<_>>().join(" "))
+        )
+    }
+
+    /// Describes a refusal that has no path, at the service that it names first.
+    pub fn describe_refusal(&self, message: &str) -> String {
+        let named = self
+            .0
+            .iter()
+            .filter_map(|it| Some((message.find(&format!("'{}'", it.name))?, it)));
+        let Some((_, service)) = named.min_by_key(|it| it.0) else {
+            return message.to_owned();
+        };
+        let mut words = message.split([' ', '\'', '"', '`', ',', ':']);
+        let place = words
+            .find_map(|it| service.guarded.get(it))
+            .unwrap_or(&service.place);
+        format!(
+            "{place} is refused: {}",
+            service.hide_values(place, message)
+        )
+    }
+}
+
+impl ServiceOrigins {
+    /// Takes the values of the variables at a place out of a message that others have worded. It compares single words,
+    /// because a message may have only a part of a value, such as a folder of a path.
+    fn hide_values(&self, place: &Place, message: &str) -> String {
+        let is_separator = |it: char| !it.is_alphanumeric();
+        let mut hidden = BTreeMap::new();
+        for (name, value) in place.inserted.iter().map(|it| &**it) {
+            for word in value.split(is_separator) {
+                let shown = if word == value {
+                    format!("${{{name}}}")
+                } else {
+                    "***".to_owned()
+                };
+                hidden.insert(word.to_lowercase(), shown);
+            }
+        }
+        for word in self.name.split(is_separator).chain([""]) {
+            hidden.remove(&word.to_lowercase());
+        }
+        let pieces = message.split_inclusive(is_separator).flat_map(|piece| {
+            let (word, separator) = piece.split_at(piece.trim_end_matches(is_separator).len());
+            [
+                hidden
+                    .get(&word.to_lowercase())
+                    .map_or(word, String::as_str),
+                separator,
+            ]
+        });
+        pieces.collect()
+    }
+}

@@ -1,0 +1,198 @@
+//! Reads when a service starts, how often it runs, and when it is healthy.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::service::{duration, either};
+use crate::node::{At, Field, Value};
+
+/// Docker's default for both the interval and the timeout of a check.
+const CHECK_TIME: Duration = Duration::from_secs(30);
+
+/// Docker's default number of failed checks after which a container is unhealthy.
+const CHECK_RETRIES: u32 = 3;
+
+#[derive(Debug)]
+pub(crate) struct Lifecycle {
+    pub(crate) dependencies: BTreeMap<String, At<Dependency>>,
+    /// `None` if the file doesn't say.
+    pub(crate) restart: Option<At<Restart>>,
+    pub(crate) mode: At<Mode>,
+    pub(crate) replicas: Option<At<u32>>,
+    pub(crate) check: Option<At<HealthCheck>>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Dependency {
+    pub(crate) condition: Condition,
+    pub(crate) is_required: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Condition {
+    Started,
+    Healthy,
+    Completed,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Restart {
+    Never,
+    /// With the most restarts, if they are limited.
+    OnFailure(Option<u32>),
+    Always,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Mode {
+    Replicated,
+    Global,
+    Job,
+}
+
+#[derive(Debug)]
+pub(crate) struct HealthCheck {
+    pub(crate) test: Test,
+    pub(crate) interval: Duration,
+    pub(crate) timeout: Duration,
+    pub(crate) start_period: Duration,
+    pub(crate) retries: u32,
+}
+
+#[derive(Debug)]
+pub(crate) enum Test {
+    Shell(String),
+    Program(Vec<String>),
+}
+
+impl Lifecycle {
+    pub(super) fn read(service: Field<'_>, links: &[At<(String, String)>]) -> Self {
+        let mut dependencies = BTreeMap::new();
+        for link in links {
+            let value = Dependency {
+                condition: Condition::Started,
+                is_required: true,
+            };
+            dependencies.insert(
+                link.value.0.clone(),
+                At {
+                    place: link.place.clone(),
+                    value,
+                },
+            );
+        }
+        let written = service.get("depends_on").entries();
+        dependencies
+            .extend(written.filter_map(|(name, it)| Some((name.to_owned(), dependency(it)?))));
+        let deploy = service.get("deploy");
+        let mode =
+            deploy
+                .get("mode")
+                .parse("replicated, global or replicated-job", |it| match it {
+                    "replicated" => Some(Mode::Replicated),
+                    "global" => Some(Mode::Global),
+                    "replicated-job" => Some(Mode::Job),
+                    _ => None,
+                });
+        Self {
+            dependencies,
+            restart: restart_policy(deploy.get("restart_policy"))
+                .or(restart(service.get("restart"))),
+            mode: deploy.get("mode").at(mode.unwrap_or(Mode::Replicated)),
+            replicas: either(service.get("scale"), deploy.get("replicas"), |it| {
+                Some(it.at(it.whole()?))
+            }),
+            check: health_check(service.get("healthcheck")),
+        }
+    }
+}
+
+fn dependency(field: Field<'_>) -> Option<At<Dependency>> {
+    let wanted = "service_started, service_healthy or service_completed_successfully";
+    let condition = field.required("condition").parse(wanted, |it| match it {
+        "service_started" => Some(Condition::Started),
+        "service_healthy" => Some(Condition::Healthy),
+        "service_completed_successfully" => Some(Condition::Completed),
+        _ => None,
+    })?;
+    let is_required = field.get("required").flag().unwrap_or(true);
+    Some(field.at(Dependency {
+        condition,
+        is_required,
+    }))
+}
+
+fn restart(field: Field<'_>) -> Option<At<Restart>> {
+    field.filled()?;
+    let restart = field.parse(
+        "no, always, unless-stopped, on-failure or on-failure:N",
+        |it| match it {
+            "no" | "none" => Some(Restart::Never),
+            "always" | "unless-stopped" | "any" => Some(Restart::Always),
+            "on-failure" => Some(Restart::OnFailure(None)),
+            _ => Some(Restart::OnFailure(Some(
+                it.strip_prefix("on-failure:")?.parse().ok()?,
+            ))),
+        },
+    );
+    Some(field.at(restart?))
+}
+
+fn restart_policy(policy: Field<'_>) -> Option<At<Restart>> {
+    let mut restart = restart(policy.get("condition"))?;
+    if let Restart::OnFailure(most) = &mut restart.value {
+        *most = policy.get("max_attempts").whole();
+    }
+    Some(restart)
+}
+
+fn health_check(field: Field<'_>) -> Option<At<HealthCheck>> {
+    if !field.is_set() || field.get("disable").is_on() {
+        return None;
+    }
+    if !field.get("test").is_set() {
+        field.warn("has no effect without `test`, because the image's HEALTHCHECK is not run");
+    }
+    let time = |key| {
+        duration(field.get(key))
+            .map(|it| it.value)
+            .filter(|it| !it.is_zero())
+    };
+    Some(
+        field.at(HealthCheck {
+            interval: time("interval").unwrap_or(CHECK_TIME),
+            timeout: time("timeout").unwrap_or(CHECK_TIME),
+            start_period: time("start_period").unwrap_or_default(),
+            retries: field
+                .get("retries")
+                .whole()
+                .filter(|it| *it > 0)
+                .unwrap_or(CHECK_RETRIES),
+            test: test(field.get("test"))?,
+        }),
+    )
+}
+
+fn test(field: Field<'_>) -> Option<Test> {
+    if !matches!(field.value(), Value::List(_)) {
+        return Some(Test::Shell(field.text()?.to_owned()));
+    }
+    let words: Vec<_> = field.items().filter_map(Field::text).collect();
+    let program = |words: &[&str]| {
+        Some(Test::Program(
+            words.iter().map(|it| (*it).to_owned()).collect(),
+        ))
+    };
+    match &words[..] {
+        ["NONE", ..] => None,
+        ["CMD-SHELL", script] => Some(Test::Shell((*script).to_owned())),
+        ["CMD-SHELL", rest @ ..] if !rest.is_empty() => {
+            program(&[&["/bin/sh", "-c"][..], rest].concat())
+        }
+        ["CMD", rest @ ..] if !rest.is_empty() => program(rest),
+        _ => {
+            field.refuse("must be a text, [CMD, PROGRAM, …], [CMD-SHELL, SCRIPT] or [NONE]");
+            None
+        }
+    }
+}

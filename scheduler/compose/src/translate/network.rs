@@ -1,0 +1,144 @@
+//! Translates the names and the ports of services.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use group_network::HostName;
+use serde_json::json;
+
+use super::definition::Definition;
+use crate::node::{At, Place};
+use crate::project::{Project, Service};
+use crate::report::Report;
+
+/// The further names of all services. Each name leads to one service.
+pub(super) struct Names<'a> {
+    aliases: BTreeMap<&'a str, BTreeMap<String, &'a Place>>,
+    /// The services whose `hostname` is the name of another one.
+    without_hostname: BTreeSet<&'a str>,
+}
+
+impl<'a> Names<'a> {
+    pub(super) fn new(project: &'a Project, report: &Report) -> Self {
+        check_separation(project, report);
+        let services = || {
+            project
+                .services
+                .iter()
+                .map(|(name, it)| (name.as_str(), it))
+        };
+        let mut owners: BTreeMap<_, _> = services()
+            .map(|(name, _)| (name.to_ascii_lowercase(), name))
+            .collect();
+        // Returns whether the name is new, or `None` if another service has it.
+        let mut claim = |owner: &'a str, name: &str, place: &Place| {
+            let is_new = !owners.contains_key(name);
+            if *owners.entry(name.to_owned()).or_insert(owner) == owner {
+                return Some(is_new);
+            }
+            report.warn(place, "has no effect: another service has this name");
+            None
+        };
+        let mut names = Self {
+            aliases: BTreeMap::new(),
+            without_hostname: BTreeSet::new(),
+        };
+        for (owner, service) in services() {
+            if let Some(At { place, value }) = &service.hostname
+                && claim(owner, &value.to_ascii_lowercase(), place).is_none()
+            {
+                names.without_hostname.insert(owner);
+            }
+        }
+        for (name, service) in services() {
+            let own = service
+                .aliases
+                .iter()
+                .map(|it| (name, &it.value, &it.place));
+            let linked = service
+                .links
+                .iter()
+                .map(|it| (it.value.0.as_str(), &it.value.1, &it.place));
+            for (owner, alias, place) in own.chain(linked) {
+                let alias = alias.to_ascii_lowercase();
+                if alias.parse::<HostName>().is_err() {
+                    report.warn(place, "has no effect: it can't be a host name");
+                } else if claim(owner, &alias, place) == Some(true) {
+                    names.aliases.entry(owner).or_default().insert(alias, place);
+                }
+            }
+        }
+        names
+    }
+
+    pub(super) fn add(&self, name: &str, service: &Service, definition: &mut Definition) {
+        definition.set("private_network", &service.place, true);
+        definition.copy(
+            "hostname",
+            service
+                .hostname
+                .as_ref()
+                .filter(|_| !self.without_hostname.contains(name)),
+        );
+        for (alias, place) in self.aliases.get(name).into_iter().flatten() {
+            definition.push("aliases", place, alias.as_str());
+        }
+    }
+}
+
+/// Warns if the file keeps two services apart.
+fn check_separation(project: &Project, report: &Report) {
+    // Services with the same networks count once, so there are few pairs.
+    let distinct: BTreeMap<_, _> = project
+        .services
+        .iter()
+        .rev()
+        .map(|it| (&it.1.networks.value, it))
+        .collect();
+    for (networks, (name, service)) in &distinct {
+        if let Some((_, (other, _))) = distinct.iter().find(|it| it.0.is_disjoint(networks)) {
+            let message = format!(
+                "doesn't keep {name} from {other}: all services of the project are in one network"
+            );
+            return report.warn(&service.networks.place, &message);
+        }
+    }
+}
+
+pub(super) fn add_ports(
+    service: &Service,
+    is_job: bool,
+    report: &Report,
+    definition: &mut Definition,
+) {
+    // Files often have one port for IPv4 and for IPv6. It is on loopback only if all its entries are.
+    let mut published = BTreeMap::new();
+    for At { place, value: port } in &service.ports {
+        let is_loopback = port
+            .address
+            .is_some_and(|it| it.to_canonical().is_loopback());
+        match port.published {
+            _ if is_job => report.warn(place, "has no effect: the service runs to its end, as a job"),
+            None => report.warn(place, "is not published, so only the project's services reach it. To publish it, write PUBLISHED:TARGET"),
+            Some(_) if !is_loopback && port.address.is_some_and(|it| !it.is_unspecified()) => report.refuse(
+                place,
+                "is not supported with this address: remove it to publish the port on all addresses of all agents, or write 127.0.0.1",
+            ),
+            Some(number) => published.entry((number, port.is_udp, port.target)).or_insert((place, true)).1 &= is_loopback,
+        }
+    }
+    let mut previous = None;
+    for ((number, is_udp, target), (place, is_loopback)) in published {
+        if previous.replace((number, is_udp)) == Some((number, is_udp)) {
+            report.refuse(place, "publishes the same number as another port. In an override file, write `ports: !override`");
+        }
+        let port = json!({
+            "name": format!("{}-{number}", if is_udp { "udp" } else { "tcp" }),
+            "container": target,
+            "publish": number,
+            "protocol": is_udp.then_some("udp"),
+            "loopback": is_loopback.then_some(true),
+        });
+        definition.push("ports", place, port);
+        definition.guard(number.to_string(), place);
+    }
+}

@@ -1,0 +1,284 @@
+//! Decides which services are jobs, and translates `depends_on`, `restart` and `healthcheck`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::definition::Definition;
+use super::time;
+use crate::node::At;
+use crate::project::lifecycle::{Condition, HealthCheck, Lifecycle, Mode, Restart, Test};
+use crate::project::{Project, Service};
+use crate::report::Report;
+
+/// The further attempts of a job that Docker would restart for ever, and the seconds between them.
+const JOB_RETRIES: u32 = 20;
+const JOB_RETRY_DELAY_SECONDS: u32 = 5;
+
+/// The failures that a rollout allows a service which may start before its database is ready, and the longest delay
+/// after one. Together they give it about two minutes.
+const EARLY_FAILURES: u32 = 15;
+const EARLY_DELAY_SECONDS: u32 = 10;
+
+/// The short form's default for `rollout.timeout`.
+const ROLLOUT_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// The most failures that the short form allows a check with `kill: false`.
+const MAX_CHECK_FAILURES: u32 = 500;
+
+pub(super) struct Order<'a> {
+    project: &'a Project,
+    report: &'a Report,
+    jobs: BTreeSet<&'a str>,
+}
+
+impl<'a> Order<'a> {
+    pub(super) fn new(project: &'a Project, report: &'a Report) -> Self {
+        check_cycles(project, report);
+        let dependencies = project
+            .services
+            .values()
+            .flat_map(|it| &it.lifecycle.dependencies);
+        let awaited: BTreeSet<_> = dependencies
+            .map(|(name, it)| (name.as_str(), it.value.condition))
+            .collect();
+        let is_job = |name: &str, service: &Service| {
+            let is_awaited = |condition| awaited.contains(&(name, condition));
+            let Lifecycle {
+                restart,
+                check,
+                mode,
+                ..
+            } = &service.lifecycle;
+            let seems_to_end = restart
+                .as_ref()
+                .is_some_and(|it| it.value == Restart::Never)
+                && service.ports.is_empty()
+                && check.is_none()
+                && !is_awaited(Condition::Started)
+                && !is_awaited(Condition::Healthy)
+                && runs_once(&service.lifecycle);
+            seems_to_end || is_awaited(Condition::Completed) || mode.value == Mode::Job
+        };
+        let jobs = project
+            .services
+            .iter()
+            .filter(|(name, it)| is_job(name, it));
+        let jobs = jobs.map(|it| it.0.as_str()).collect();
+        Self {
+            project,
+            report,
+            jobs,
+        }
+    }
+
+    pub(super) fn is_job(&self, name: &str) -> bool {
+        self.jobs.contains(name)
+    }
+
+    pub(super) fn add(
+        &self,
+        name: &str,
+        service: &Service,
+        group: &str,
+        definition: &mut Definition,
+    ) {
+        self.add_dependencies(&service.lifecycle, group, definition);
+        if self.is_job(name) {
+            self.add_job(service, definition);
+        } else {
+            self.add_service(service, definition);
+        }
+    }
+
+    fn add_dependencies(&self, lifecycle: &Lifecycle, group: &str, definition: &mut Definition) {
+        for (
+            name,
+            At {
+                place,
+                value: dependency,
+            },
+        ) in &lifecycle.dependencies
+        {
+            let Some(awaited) = self.project.services.get(name) else {
+                let unknown = "names no service of the project";
+                match (self.project.disabled.contains(name), dependency.is_required) {
+                    (false, true) => self.report.refuse(place, unknown),
+                    // The output of `docker compose config` lacks the services of other profiles.
+                    (false, false) => self.report.warn(place, unknown),
+                    (true, true) => self.report.refuse(place, "names a service of another profile: add its --profile, or `required: false`"),
+                    (true, false) => {}
+                }
+                continue;
+            };
+            if dependency.condition == Condition::Healthy && awaited.lifecycle.check.is_none() {
+                self.report.warn(
+                    place,
+                    "waits only until that service has run for some seconds: give it a `healthcheck`, because the image's is not run",
+                );
+            }
+            // Without the slash, the name would first be looked for inside the group.
+            let name = format!("/{group}/{name}");
+            match dependency.condition {
+                Condition::Started => {
+                    definition.push("after", place, json!({"name": name, "until": "started"}))
+                }
+                Condition::Healthy | Condition::Completed => definition.push("after", place, name),
+            }
+        }
+    }
+
+    fn add_job(&self, service: &Service, definition: &mut Definition) {
+        let lifecycle = &service.lifecycle;
+        definition.set("on_deploy", &service.place, true);
+        definition.set("resume", &service.place, true);
+        if let Some(At { place, value }) = lifecycle
+            .restart
+            .as_ref()
+            .filter(|it| it.value != Restart::Never)
+        {
+            let retries = if let Restart::OnFailure(Some(most @ 1..)) = value {
+                *most
+            } else {
+                JOB_RETRIES
+            };
+            definition.set("retries", place, retries);
+            definition.set("retry_delay", place, JOB_RETRY_DELAY_SECONDS);
+        }
+        if let Some(check) = &lifecycle.check {
+            self.report.warn(
+                &check.place,
+                "has no effect: the service runs to its end, as a job",
+            );
+        }
+        if !runs_once(lifecycle) {
+            let place = lifecycle
+                .replicas
+                .as_ref()
+                .map_or(&lifecycle.mode.place, |it| &it.place);
+            self.report.refuse(
+                place,
+                "is not supported for a service that runs to its end: remove it",
+            );
+        }
+    }
+
+    fn add_service(&self, service: &Service, definition: &mut Definition) {
+        let lifecycle = &service.lifecycle;
+        let restart = lifecycle.restart.as_ref().map(|it| it.value);
+        let restart_place = lifecycle
+            .restart
+            .as_ref()
+            .map_or(&service.place, |it| &it.place);
+        if lifecycle.mode.value == Mode::Global {
+            definition.set("instances", &lifecycle.mode.place, "per-agent");
+        } else {
+            definition.copy("instances", lifecycle.replicas.as_ref());
+            if restart != Some(Restart::Always) {
+                definition.set("restart", restart_place, "on-failure");
+            }
+        }
+        if matches!(
+            restart,
+            Some(Restart::Never | Restart::OnFailure(Some(1..)))
+        ) {
+            self.report.warn(
+                restart_place,
+                "doesn't limit restarts: a service that fails is always started again",
+            );
+        }
+        // Such a service relies on Docker to restart it until the others are ready.
+        let may_start_early = match restart {
+            Some(Restart::OnFailure(_)) => true,
+            Some(Restart::Always) => lifecycle
+                .dependencies
+                .values()
+                .any(|it| it.value.condition == Condition::Started),
+            Some(Restart::Never) | None => false,
+        };
+        if may_start_early {
+            definition.set(
+                "backoff",
+                restart_place,
+                json!({"max": EARLY_DELAY_SECONDS}),
+            );
+        }
+        let slow_check = lifecycle
+            .check
+            .as_ref()
+            .map(|it| add_check(it, definition))
+            .filter(|it| *it > ROLLOUT_TIMEOUT);
+        if may_start_early || slow_check.is_some() {
+            let rollout = json!({"max_failures": may_start_early.then_some(EARLY_FAILURES), "timeout": slow_check.map(time)});
+            definition.set("rollout", &service.place, rollout);
+        }
+    }
+}
+
+fn runs_once(lifecycle: &Lifecycle) -> bool {
+    lifecycle.mode.value != Mode::Global
+        && lifecycle.replicas.as_ref().is_none_or(|it| it.value == 1)
+}
+
+/// Adds a health check, and returns the time after which it has judged a new instance.
+fn add_check(
+    At {
+        place,
+        value: check,
+    }: &At<HealthCheck>,
+    definition: &mut Definition,
+) -> Duration {
+    let failures = check.retries.min(MAX_CHECK_FAILURES);
+    let health = json!({
+        "command": match &check.test {
+            Test::Shell(script) => json!(script),
+            Test::Program(words) => json!(words),
+        },
+        "interval": time(check.interval),
+        "timeout": time(check.timeout),
+        "grace": time(check.start_period),
+        "failures": failures,
+        "kill": false,
+    });
+    definition.set("health", place, health);
+    check.start_period + (check.interval + check.timeout) * (failures + 1)
+}
+
+/// Refuses one dependency of a cycle, if there is any.
+fn check_cycles(project: &Project, report: &Report) {
+    let mut finished = BTreeSet::new();
+    for name in project.services.keys() {
+        // The way from this service, and the dependencies that are left at each step.
+        let dependencies = |name: &str| {
+            project
+                .services
+                .get(name)
+                .map(|it| it.lifecycle.dependencies.iter())
+        };
+        let mut way: Vec<_> = dependencies(name)
+            .map(|it| (name, it))
+            .into_iter()
+            .collect();
+        let mut positions = BTreeMap::from([(name, 0)]);
+        while let Some((current, left)) = way.last_mut() {
+            let Some((next, dependency)) = left.find(|it| !finished.contains(it.0)) else {
+                finished.insert(*current);
+                way.pop();
+                continue;
+            };
+            if let Some(start) = positions.insert(next, way.len()) {
+                let names: Vec<_> = way.iter().skip(start).map(|it| it.0.as_str()).collect();
+                let message = format!(
+                    "closes a cycle, {} -> {next}: remove one of these dependencies",
+                    names.join(" -> ")
+                );
+                return report.refuse(&dependency.place, &message);
+            }
+            match dependencies(next) {
+                Some(further) => way.push((next, further)),
+                None => _ = finished.insert(next),
+            }
+        }
+    }
+}
