@@ -66,6 +66,8 @@ pub(super) fn service_summary(workload: &Workload, now: Timestamp) -> (Vec<Strin
         _ if is_short && is_away => "unreachable",
         Some(_) => "failing",
         None if workload.deployment.is_some() => "deploying",
+        // An unhealthy instance may stay so, if its check doesn't kill.
+        None if is_short && up as u32 + counts.unhealthy >= wanted => "running",
         None if is_short => "starting",
         None if wanted == 0 => "stopped",
         None if counts.healthy > 0 && !port_faults::has_dead_port(workload) => "healthy",

@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use scheduler_core::Timestamp;
 use scheduler_core::spec::{Engine, Restart};
-use scheduler_core::state::{Revision, Workload};
+use scheduler_core::state::{FinishedInstance, Revision, Workload};
 use serde_json::{Value, json};
 
 use crate::difference::is_short_form;
+use crate::status::Status;
 use crate::{Definition, chronos, differences, marathon, read};
 
 fn application() -> Vec<Definition> {
@@ -115,4 +116,21 @@ fn mistakes_name_their_keys() {
         "/health/failures",
         "500",
     );
+}
+
+#[test]
+fn a_finished_service_is_not_troubled() {
+    let mut web = stored(&application()[3]);
+    let finished = FinishedInstance {
+        task_id: "task".into(),
+        host: "a".to_owned(),
+        version: Timestamp(1),
+        config: Timestamp(1),
+        staged: Timestamp(1),
+    };
+    web.finished.insert("instance".into(), finished);
+    let status = Status::full(&web, &Default::default(), Timestamp(2));
+    assert_eq!((&*status.summary, status.is_troubled), ("finished", false));
+    assert_eq!(status.availability.unwrap().wanted, 0);
+    assert_eq!(status.instances[0].state, "finished");
 }
