@@ -23,7 +23,7 @@ use self::moving::Move;
 use self::name::VolumeName;
 use super::operator::ONLY_LISTS_HAVE_JSON;
 use crate::output::hints::quote;
-use crate::output::note;
+use crate::output::{note, some_of};
 use crate::scheduler::volumes::ServiceVolumes;
 
 /// Lists or changes persistent volumes.
@@ -65,6 +65,8 @@ enum Change {
     /// The name of a service or job that has only one volume can stand for its ID.
     Import(Import),
     /// Takes an instance and its volumes to another agent. It stops while the data is copied, and the old copy stays.
+    ///
+    /// A volume of a group takes along all services and jobs that share it, with their other volumes.
     Move(Move),
 }
 
@@ -75,6 +77,9 @@ impl Volumes {
             Some(Change::Create(create)) => create.run(cluster).await,
             Some(Change::Resize { name, size }) => {
                 if let Some(volume) = ServiceVolumes::read(cluster).await.named(&name.id) {
+                    if volume.sharers.is_some() {
+                        return Err("A volume of a group can't be resized.".into());
+                    }
                     let service = &volume.service;
                     let advice = format!(
                         "This volume belongs to {service}: set its `size` there, and deploy it."
@@ -100,7 +105,22 @@ impl Volumes {
                     Some(volume) => {
                         destroy_by_scheduler(&of_services, volume, &name.id, *yes).await
                     }
-                    None => name.find_idle(cluster).await?.destroy(cluster, *yes).await,
+                    None => {
+                        let copies = of_services
+                            .iter()
+                            .filter(|it| it.sharers.is_some() && it.service == name.id);
+                        let copies: Vec<_> = copies
+                            .map(|it| format!("{} ({}, on {})", it.id, it.state, it.host))
+                            .collect();
+                        if !copies.is_empty() {
+                            let (name, copies) = (&name.id, some_of(&copies));
+                            return Err(format!(
+                                "{name} has several copies. Name one of: {copies}"
+                            )
+                            .into());
+                        }
+                        name.find_idle(cluster).await?.destroy(cluster, *yes).await
+                    }
                 }
             }
             Some(Change::Export(export)) => export.run(cluster).await,

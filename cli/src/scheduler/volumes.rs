@@ -55,7 +55,7 @@ impl<'a> ServiceVolumes<'a> {
             .find(|it| it.copy.as_ref().is_some_and(|it| it.as_str() == id))
     }
 
-    /// Returns the volume with this ID, or one of the only instance with this name.
+    /// Returns the volume with this ID, or one of the only instance or the only copy with this name.
     pub(crate) fn named(&self, text: &str) -> Option<&VolumeStatus> {
         let mut own = self.iter().filter(|it| it.instance_name() == text);
         let first = own.next();

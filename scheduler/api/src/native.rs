@@ -23,7 +23,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
     let change = |change| Ok(receipt(call.deploy(vec![change])?, Vec::new()));
     match (call.method(), path) {
         ("GET", ["workloads"]) => ok(&Vec::from_iter(
-            state.workloads.values().map(|it| Status::brief(it, now)),
+            state.listed().map(|it| Status::brief(it, now)),
         )),
         ("GET", ["workloads", path @ ..]) => ok(&Status::full(find(state, path)?, state, now)),
         ("POST", ["workloads"]) => deploy(call),
@@ -95,9 +95,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         ("DELETE", ["evacuate", agent]) => Ok(Reply::empty_after(Request::EndEvacuation(
             call.agent(agent)?,
         ))),
-        ("GET", ["volumes"]) => ok(&Vec::from_iter(
-            state.workloads.values().flat_map(|it| VolumeStatus::of(it)),
-        )),
+        ("GET", ["volumes"]) => ok(&Vec::from_iter(VolumeStatus::all(state))),
         ("DELETE", ["volumes", id]) => Ok(Reply::empty_after(Request::DestroyVolume((*id).into()))),
         (_, ["volumes", id, "move", step @ ..]) => volume_moves::serve(call, (*id).into(), step),
         ("GET", ["deployments", id]) => {

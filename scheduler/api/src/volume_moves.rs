@@ -2,7 +2,6 @@
 
 use runtime::http::Response;
 use scheduler_core::request::{MoveStep, Request};
-use scheduler_core::state::State;
 use scheduler_core::{MoveId, VolumeId};
 use scheduler_formats::status::MoveStatus;
 
@@ -17,7 +16,7 @@ pub(crate) fn serve(call: &Call<'_>, volume: VolumeId, path: &[&str]) -> Handled
         call.parameter::<String>(name)?.ok_or_else(missing)
     };
     let step = match (call.method(), path) {
-        ("GET", []) => return ok(&status(call.state, &volume)),
+        ("GET", []) => return ok(&MoveStatus::of(call.state, &volume)),
         ("POST", []) => MoveStep::Begin(required("to")?.into()),
         ("POST", ["renew"]) => MoveStep::Renew(required("id")?.into()),
         ("POST", ["stop"]) => MoveStep::Stop(required("id")?.into()),
@@ -27,10 +26,6 @@ pub(crate) fn serve(call: &Call<'_>, volume: VolumeId, path: &[&str]) -> Handled
     };
     let request = Request::MoveVolumes(volume.clone(), step);
     Ok(Reply::after(request, move |_, state| {
-        Response::json(&status(state, &volume))
+        Response::json(&MoveStatus::of(state, &volume))
     }))
-}
-
-fn status(state: &State, volume: &VolumeId) -> Option<MoveStatus> {
-    MoveStatus::of(state.holder_of(volume)?.1)
 }

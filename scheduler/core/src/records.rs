@@ -41,7 +41,8 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// of the latest launch, and the absent agents of a restore. Format 6 has added references to addresses, and the authors of deployments.
 /// Format 7 has added uploaded files, jobs that resume or have volumes, moves of volumes, the uptime, the agents of finished runs,
 /// private networks, the settings, defaults and declarations of images, files at absolute paths, and checks without a shell.
-/// It also has jobs that run on deployment, finished instances, waits for a start, and checks that only gate.
+/// It also has jobs that run on deployment, finished instances, waits for a start, volumes of groups or without a size,
+/// and checks that only gate.
 const FORMAT: u32 = 7;
 
 /// Earlier formats had another layout in ZooKeeper, which a scheduler replaces before it can read their records.

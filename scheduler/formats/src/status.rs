@@ -88,6 +88,10 @@ pub struct Status {
     pub deployment: Option<DeploymentId>,
     /// Whether it has persistent volumes.
     pub has_volumes: bool,
+    /// Whether all of these belong to its group, and so stay when it is removed.
+    pub has_only_group_volumes: bool,
+    /// Whether it is a volume of a group that nothing names any more.
+    pub is_volume: bool,
     /// Its current version.
     pub version: String,
     /// Its image and command.
@@ -313,6 +317,8 @@ impl Status {
             deployment: workload.deployment.clone(),
             has_volumes: spec.task.has_persistent_volumes()
                 || workload.volume_holders().next().is_some(),
+            has_only_group_volumes: spec.task.needs_placeholder(),
+            is_volume: workload.is_keeper(),
             version: workload.current.version.to_string(),
             command: command(&spec.task),
             published: addresses::published(workload, Protocol::Tcp),
@@ -345,7 +351,7 @@ impl Status {
                 .chain(finished.values().map(|it| finished_instance(it, now)))
                 .collect(),
             reasons: reasons::all(workload, &later, now),
-            volumes: VolumeStatus::of(workload).collect(),
+            volumes: VolumeStatus::of(workload, state),
             versions: workload
                 .revisions
                 .keys()

@@ -9,6 +9,7 @@ mod networks;
 mod order;
 mod pods;
 mod schema;
+mod volumes;
 mod warnings;
 
 use std::sync::Arc;

@@ -373,6 +373,7 @@ impl Options {
             Type::ReservationRefinement,
             Type::TaskKillingState,
             Type::GpuResources,
+            Type::SharedResources,
         ];
         let stores: Vec<_> = self
             .upload_servers

@@ -69,7 +69,7 @@ impl View {
         let state = self.snapshot.load();
         let workloads = || state.workloads.values();
         let waiting = workloads().filter_map(|it| it.waiting.as_ref());
-        let holders = workloads().flat_map(|it| it.volume_holders());
+        let holders = workloads().flat_map(|it| it.data_holders());
         let members = state.networks.values().map(|it| it.list.members().count());
         let counts = [
             ("elected", usize::from(self.is_leading())),

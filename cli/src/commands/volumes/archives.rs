@@ -187,7 +187,7 @@ async fn find_stopped(
         }
         [] => name.find_idle(cluster).await?,
         [own] if own.is_in_use => {
-            let service = quote(&own.service);
+            let service = quote(own.user.as_ref().unwrap_or(&own.service));
             return Err(format!(
                 "{service} uses this volume. `mesos scale {service} 0` stops a service, and a job must have no run."
             )
@@ -201,7 +201,10 @@ async fn find_stopped(
         ref several => {
             let ids: Vec<_> = several
                 .iter()
-                .map(|it| format!("{} ({})", it.id, it.path))
+                .map(|it| match it.sharers {
+                    Some(_) => it.service.clone(),
+                    None => format!("{} ({})", it.id, it.path),
+                })
                 .collect();
             return Err(
                 format!("{text} has several volumes. Name one of: {}", some_of(&ids)).into(),

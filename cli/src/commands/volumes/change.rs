@@ -116,10 +116,14 @@ pub(super) async fn destroy_by_scheduler(
     let is_sibling = |it: &&VolumeStatus| it.instance == volume.instance;
     let paths = Vec::from_iter(all.iter().filter(is_sibling).map(|it| it.path.clone()));
     let (paths, service, host) = (some_of(&paths), &volume.service, &volume.host);
-    let title = format!("'{paths}' of {service} on {host}");
+    let title = match volume.sharers {
+        Some(_) => format!("the volume {service} on {host}"),
+        None => format!("'{paths}' of {service} on {host}"),
+    };
     if !is_confirmed {
         let kind = match typed == volume.id.as_str() {
             true => "its ID",
+            false if volume.sharers.is_some() => "its name",
             false => "the instance's name",
         };
         confirm(&title, kind, typed)?;

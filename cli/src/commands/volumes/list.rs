@@ -6,6 +6,7 @@ use std::error::Error;
 use client::cluster::Cluster;
 use messages::v1;
 use model::{Resource, Resources};
+use scheduler_core::spec::PLACEHOLDER_PATH;
 use scheduler_formats::status::VolumeStatus;
 use task_names::shown;
 use webui::format::megabytes;
@@ -39,8 +40,7 @@ pub(super) async fn list(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
         }
     }
     let of_services = ServiceVolumes::read(cluster).await;
-    let idle = |it: &VolumeStatus| format!("- ({}: {})", it.instance_name(), it.state);
-    let mut rows = Vec::new();
+    let (mut rows, mut listed) = (Vec::new(), HashSet::new());
     for agent in cluster.agents().await?.agents {
         let agent = Inventory::of(&agent)?;
         for volume in &agent.total {
@@ -48,22 +48,33 @@ pub(super) async fn list(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
                 continue;
             };
             let mount = volume.disk().and_then(|disk| disk.volume.as_ref());
-            let sharing = if volume.is_shared() { " (shared)" } else { "" };
-            let users = match users.get(&key) {
+            if mount.is_some_and(|it| it.container_path == PLACEHOLDER_PATH) {
+                continue;
+            }
+            listed.insert(id.to_owned());
+            let known = of_services.get(id);
+            let shared = known.and_then(sharers);
+            let sharing = if volume.is_shared() && shared.is_none() {
+                " (shared)"
+            } else {
+                ""
+            };
+            let users = shared.unwrap_or_else(|| match users.get(&key) {
                 Some(users) => some_of(users),
                 None if agent.used.contains_one(volume) => {
                     "an executor or a hidden task".to_owned()
                 }
                 None => match of_services.copied_to(id) {
                     Some(it) => format!("- ({}: unfinished copy)", it.instance_name()),
-                    None => of_services.get(id).map_or_else(|| "-".to_owned(), idle),
+                    None => known.map_or_else(|| "-".to_owned(), idle),
                 },
-            };
+            });
+            let size = volume.amount().filter(|_| !volume.is_unsized_volume());
             rows.push([
-                id.to_owned(),
+                known.map_or_else(|| id.to_owned(), shown_id),
                 agent.label.clone(),
                 role_of(volume).to_owned(),
-                megabytes(volume.amount().unwrap_or_default().to_f64()),
+                size.map_or_else(|| "-".to_owned(), |it| megabytes(it.to_f64())),
                 disk_root(volume).unwrap_or("root").to_owned(),
                 mount
                     .map(|it| it.container_path.clone())
@@ -73,20 +84,19 @@ pub(super) async fn list(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
         }
     }
     // The master doesn't list the volumes of agents that are away.
-    let listed = HashSet::<String>::from_iter(rows.iter().map(|[id, ..]| id.clone()));
     for volume in of_services
         .iter()
         .filter(|it| !listed.contains(it.id.as_str()))
     {
         let size = volume.megabytes.map(|size| megabytes(size as f64));
         rows.push([
-            volume.id.to_string(),
+            shown_id(volume),
             format!("{} (missing)", volume.host),
             "-".to_owned(),
-            size.unwrap_or_default(),
+            size.unwrap_or_else(|| "-".to_owned()),
             "-".to_owned(),
             volume.path.clone(),
-            idle(volume),
+            sharers(volume).unwrap_or_else(|| idle(volume)),
         ]);
     }
     rows.sort();
@@ -96,6 +106,28 @@ pub(super) async fn list(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
         cut: &[],
     };
     print_text(&narrowing.table(titles, &rows))
+}
+
+/// Returns the text by which commands find a volume: the name for the current copy of a group's, and else the ID.
+fn shown_id(volume: &VolumeStatus) -> String {
+    if volume.is_current {
+        volume.service.clone()
+    } else {
+        volume.id.to_string()
+    }
+}
+
+fn idle(volume: &VolumeStatus) -> String {
+    format!("- ({}: {})", volume.instance_name(), volume.state)
+}
+
+/// Describes the use of a group's volume.
+fn sharers(volume: &VolumeStatus) -> Option<String> {
+    Some(match volume.sharers.as_deref()? {
+        names if names.is_empty() || !volume.is_current => idle(volume),
+        names if volume.is_in_use => some_of(names),
+        names => format!("{} ({})", some_of(names), volume.state),
+    })
 }
 
 pub(super) async fn list_as_json(cluster: &Cluster) -> Result<(), Box<dyn Error>> {

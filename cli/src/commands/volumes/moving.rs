@@ -1,5 +1,7 @@
 //! `mesos volumes move`. The scheduler decides about each step, and this command copies the data.
 
+use std::cell::OnceCell;
+use std::collections::BTreeSet;
 use std::error::Error;
 use std::time::Duration;
 
@@ -21,7 +23,7 @@ use super::name::{FoundVolume, VolumeName, select};
 use crate::agent_name::{find_agent, id_of};
 use crate::commands::operator::POLL_INTERVAL;
 use crate::output::hints::quote;
-use crate::output::{note, print_hint};
+use crate::output::{note, print_hint, some_of};
 use crate::scheduler::Scheduler;
 
 /// Time for the destination to make an offer with room, and then again to create the volumes.
@@ -37,7 +39,7 @@ const RENEWAL_INTERVAL: Duration = Duration::from_secs(15);
 
 #[derive(Debug, Args)]
 pub(super) struct Move {
-    /// The name of an instance, or of a service or job that has only one, or the ID of one of its volumes.
+    /// The name of an instance, of a service or job that has only one, or of a group's volume, or the ID of a volume.
     name: String,
     /// Host name, IP address or ID of the destination.
     #[arg(required_unless_present = "cancel")]
@@ -56,6 +58,10 @@ struct Mover<'a> {
     /// The name of the instance.
     instance: &'a str,
     host: &'a str,
+    /// All volumes, as they were before the move.
+    volumes: &'a [VolumeStatus],
+    /// The IDs of those that move, once the destination has room.
+    moving: OnceCell<Vec<String>>,
 }
 
 /// A volume, and the empty one that is to get its data.
@@ -105,6 +111,8 @@ impl Move {
             id: &begun.id,
             instance,
             host,
+            volumes: &all,
+            moving: OnceCell::new(),
         };
         let result = tokio::select! {
             result = mover.run() => result,
@@ -114,10 +122,17 @@ impl Move {
         if let Err(error) = result {
             mover.give_up(volume, &*error).await?;
         }
-        print_hint(&format!(
-            "Moved {instance} to {host}. The old copy stays on {} until `mesos volumes destroy {}`.\n",
-            volume.host, volume.id
-        ))
+        let source = &volume.host;
+        print_hint(&match mover.moving.get().map(Vec::as_slice) {
+            Some(several @ [_, _, ..]) if !mover.sharers().is_empty() => format!(
+                "Moved {instance} to {host}. The old copies stay on {source} until `mesos volumes destroy ID`:\n  {}\n",
+                several.join("\n  ")
+            ),
+            _ => format!(
+                "Moved {instance} to {host}. The old copy stays on {source} until `mesos volumes destroy {}`.\n",
+                volume.id
+            ),
+        })
     }
 }
 
@@ -145,10 +160,16 @@ impl Mover<'_> {
         let (instance, host) = (self.instance, self.host);
         note(&format!("Reserving room for {instance} on {host}"));
         let mut pairs = Vec::new();
-        for (from, to) in &self.wait_for_room().await?.copies {
+        let copies = self.wait_for_room().await?.copies;
+        self.moving
+            .get_or_init(|| copies.keys().map(ToString::to_string).collect());
+        for (from, to) in &copies {
             pairs.push(self.check(from, to).await?);
         }
-        note(&format!("Stopping {instance}"));
+        match &self.sharers()[..] {
+            [] => note(&format!("Stopping {instance}")),
+            sharers => note(&format!("Stopping {}", some_of(sharers))),
+        }
         self.step(Method::POST, "/stop").await?;
         self.wait_for_stop().await?;
         for pair in &pairs {
@@ -157,6 +178,23 @@ impl Mover<'_> {
         }
         self.step(Method::POST, "/finish").await?;
         Ok(())
+    }
+
+    /// Returns the services and jobs that share the volumes which move.
+    fn sharers(&self) -> Vec<String> {
+        let ids: BTreeSet<_> = self
+            .moving
+            .get()
+            .into_iter()
+            .flatten()
+            .map(String::as_str)
+            .collect();
+        let moving = self
+            .volumes
+            .iter()
+            .filter(|it| ids.contains(it.id.as_str()));
+        let names: BTreeSet<_> = moving.flat_map(|it| it.sharers.iter().flatten()).collect();
+        names.into_iter().cloned().collect()
     }
 
     async fn wait_for_room(&self) -> Result<MoveStatus, Box<dyn Error>> {

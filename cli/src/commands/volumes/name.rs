@@ -17,7 +17,7 @@ use crate::output::some_of;
 /// The arguments that identify a volume.
 #[derive(Debug, Args)]
 pub(super) struct VolumeName {
-    /// The volume's whole ID, or the whole name of the instance that has it.
+    /// The volume's whole ID, its name with its group, or the whole name of the instance that has it.
     pub(super) id: String,
     /// Its agent, if several volumes have this ID.
     #[arg(long)]
@@ -100,21 +100,28 @@ impl VolumeName {
     }
 }
 
-/// Returns the volume with this ID, or those of the instance with this name, or those of the only instance of the
-/// service or job with this name. Returns none if nothing has the name.
+/// Returns the volume with this ID, or the group's volume with this name, or those of the instance with this name, or
+/// those of the only instance of the service or job with this name, or else those that it shares. Returns none if nothing
+/// has the name.
 pub(super) fn select<'a>(
     all: impl Iterator<Item = &'a VolumeStatus>,
     text: &str,
 ) -> Result<Vec<&'a VolumeStatus>, String> {
-    let is_named = |it: &&VolumeStatus| {
-        it.id.as_str() == text
-            || it.instance_name() == text
-            || (it.service == text && !it.is_old_copy)
+    let is_named = |it: &&VolumeStatus| match it.sharers {
+        _ if it.id.as_str() == text => true,
+        Some(_) => it.service == text && it.is_current,
+        None => it.instance_name() == text || (it.service == text && !it.is_old_copy),
     };
-    let found: Vec<_> = all.filter(is_named).collect();
-    let mut instances: Vec<_> = (found.iter())
-        .map(|it| format!("{} (on {})", it.instance_name(), it.host))
-        .collect();
+    let (found, mut others): (Vec<_>, Vec<_>) = all.partition(is_named);
+    if found.is_empty() {
+        others.retain(|it| it.is_current && it.sharers.iter().flatten().any(|it| it == text));
+        return Ok(others);
+    }
+    let describe = |it: &&VolumeStatus| match it.sharers {
+        Some(_) => format!("{} (on {})", it.id, it.host),
+        None => format!("{} (on {})", it.instance_name(), it.host),
+    };
+    let mut instances: Vec<_> = found.iter().map(describe).collect();
     instances.sort();
     instances.dedup();
     if instances.len() > 1 {

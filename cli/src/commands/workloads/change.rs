@@ -7,7 +7,7 @@ use clap::Args;
 use frameworks::detached;
 use http::Method;
 use scheduler_core::{Name, Version};
-use scheduler_formats::status::{Receipt, RunInputs};
+use scheduler_formats::status::{Receipt, RunInputs, Status};
 use tokio::time::sleep;
 
 use super::rollout::Watch;
@@ -170,15 +170,23 @@ impl Remove {
             Selection::One(status) => ("workloads", vec![*status]),
             Selection::Group(members) => ("groups", members),
         };
-        if let Some(status) = all
-            .iter()
-            .find(|it| it.has_volumes && it.batch.is_none() && !self.destroy_volumes)
-        {
-            let name = &status.name;
+        // The volumes of a group go only with the group.
+        let loses_data =
+            |it: &&Status| it.has_volumes && (route == "groups" || !it.has_only_group_volumes);
+        let mut with_data = all.iter().filter(loses_data);
+        if let Some(status) = with_data.find(|it| it.batch.is_none() && !self.destroy_volumes) {
+            let is_shared = status.has_only_group_volumes || status.is_volume;
+            let name = if is_shared {
+                &name.to_string()
+            } else {
+                &status.name
+            };
             let mut message = format!(
                 "Removing '{name}' destroys the data in its persistent volumes: add --destroy-volumes."
             );
-            if !status.is_job {
+            if is_shared {
+                message += " Removing its services and jobs one by one keeps the data.";
+            } else if !status.is_job {
                 message += &format!(
                     " `mesos scale {} 0` stops it and keeps the data.",
                     quote(name)

@@ -28,8 +28,9 @@ const STATES: [&str; 9] = [
 ];
 
 /// The states of volumes, each with its word in the style sheet.
-const VOLUME_STATES: [(&str, &str); 4] = [
+const VOLUME_STATES: [(&str, &str); 5] = [
     ("in use", "in_use"),
+    ("idle", "idle"),
     ("spare", "spare"),
     ("left", "left"),
     ("abandoned", "abandoned"),
@@ -233,7 +234,7 @@ impl Volume<'_> {
     }
 
     fn instance(&self) -> String {
-        shown_in(&self.status.service, self.status.instance.as_str())
+        self.status.instance_name()
     }
 
     fn destroy(&self) -> Option<Button> {

@@ -254,7 +254,7 @@ impl Subject<'_> {
             is_safe: true,
             ..it
         };
-        let remove = match self.status.has_volumes {
+        let remove = match self.status.has_volumes && !self.status.has_only_group_volumes {
             true => format!("Remove {name}, and destroy its persistent volumes?"),
             false => format!("Remove {name}?"),
         };

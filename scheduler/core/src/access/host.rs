@@ -159,13 +159,14 @@ fn fetched_paths(task: &Task) -> impl Iterator<Item = HostAccess<'_>> {
 
 fn source<'a>(task: &Task, source: &VolumeSource) -> Option<HostAccess<'a>> {
     match source {
-        VolumeSource::Persistent { .. } | VolumeSource::Secret(_) => None,
+        VolumeSource::Persistent { .. } | VolumeSource::Group { .. } => None,
+        VolumeSource::Secret(_) => None,
         // All teams share their names, and the options of a driver can name any path.
         VolumeSource::External { .. } => Some(HostAccess::Privileged("an external volume")),
         VolumeSource::Host(path) => {
             // Docker follows links in the sandbox, which a fetched archive may have put there.
-            let is_safe = task.engine() == Engine::Mesos
-                || task.persistent_volumes().any(|(it, _)| it.path == *path);
+            let is_safe =
+                task.engine() == Engine::Mesos || task.volume_folders().any(|it| it == path);
             (!is_safe || !is_in_sandbox(path)).then(|| host_path(path))
         }
     }

@@ -99,10 +99,16 @@ impl Rights {
     }
 
     fn apply(&self, change: &Change, facts: Facts<'_>) -> Result<(), Refusal> {
+        let role_after = |name| match change {
+            Change::Put { spec, .. } => {
+                facts.settings.role_for(facts.store, name, Some(&spec.task))
+            }
+            _ => facts.settings.role_of(facts.store, name),
+        };
         if let Change::Put { name, .. } | Change::Scale(name, _) = change
             && facts.settings.group_user(name).is_some()
             && let Some(role) = facts.settings.group_role(name)
-            && *role != facts.settings.role_of(facts.store, name)
+            && *role != role_after(name)
         {
             self.change(name)?;
             self.in_team_of(name).exceed_quota(

@@ -53,7 +53,8 @@ fn needs_without_docker(task: &Task) -> impl Iterator<Item = Ability> {
     let of_volumes = volumes.filter_map(|volume| match volume.source {
         VolumeSource::Host(_) => Some(Ability::Mounts),
         VolumeSource::Secret(_) => Some(Ability::SecretFiles),
-        VolumeSource::Persistent { .. } | VolumeSource::External { .. } => None,
+        VolumeSource::Persistent { .. } | VolumeSource::Group { .. } => None,
+        VolumeSource::External { .. } => None,
     });
     let image = has_image.then_some(Ability::Images);
     let bridge = (task.network == Network::Bridge).then_some(Ability::Bridge);

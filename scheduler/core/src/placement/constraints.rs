@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use model::AgentId;
 use regex::Regex;
 
 use crate::spec::{Constraint, Operator, Task};
@@ -18,6 +19,8 @@ pub(crate) fn whole_match(pattern: &str) -> Option<Regex> {
 pub(crate) struct Constraints<'a> {
     task: &'a Task,
     rules: Vec<Rule<'a>>,
+    /// The only agents that suit the volumes of the task's group.
+    only: Option<BTreeSet<AgentId>>,
 }
 
 struct Rule<'a> {
@@ -42,7 +45,20 @@ impl<'a> Constraints<'a> {
             groups: None,
         };
         let rules = task.constraints.iter().map(rule).collect();
-        Self { task, rules }
+        Self {
+            task,
+            rules,
+            only: None,
+        }
+    }
+
+    /// Allows no other agents than these.
+    pub(crate) fn confine(&mut self, agents: Option<BTreeSet<AgentId>>) {
+        self.only = agents;
+    }
+
+    fn is_outside(&self, agent: &Agent) -> bool {
+        self.only.as_ref().is_some_and(|it| !it.contains(&agent.id))
     }
 
     /// Records an instance on this agent.
@@ -69,7 +85,9 @@ impl<'a> Constraints<'a> {
     ) {
         let is_suitable = |(agent, _): &(&Agent, bool)| {
             let mut others = self.rules.iter().filter(|rule| !rule.is_group());
-            others.all(|rule| rule.allows(agent)) && agent.lack(self.task).is_none()
+            others.all(|rule| rule.allows(agent))
+                && agent.lack(self.task).is_none()
+                && !self.is_outside(agent)
         };
         let agents = Vec::from_iter(agents.filter(is_suitable));
         for rule in &mut self.rules {
@@ -101,6 +119,7 @@ impl<'a> Constraints<'a> {
     /// Returns why the agent may not get one more instance.
     pub(crate) fn refusal(&self, agent: &Agent) -> Option<Shortage> {
         match self.rules.iter().all(|rule| rule.allows(agent)) {
+            true if self.is_outside(agent) => Some(Shortage::Volume),
             true => agent.lack(self.task),
             false => Some(Shortage::Constraint),
         }

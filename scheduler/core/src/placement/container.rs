@@ -175,7 +175,7 @@ pub(super) fn mount(volume: &Volume) -> v1::Volume {
 /// Returns a volume of the container. A persistent one is a resource instead.
 pub(super) fn volume(volume: &Volume, parts: &TaskParts<'_>) -> Option<v1::Volume> {
     let source = match &volume.source {
-        VolumeSource::Persistent { .. } => return None,
+        VolumeSource::Persistent { .. } | VolumeSource::Group { .. } => return None,
         VolumeSource::Host(path) => {
             return Some(v1::Volume {
                 host_path: Some(path.clone()),

@@ -126,6 +126,8 @@ fn lasting_hostname(parts: &TaskParts<'_>) -> Option<String> {
     let place = match &task.network {
         // Docker gives it the other container's name.
         Network::Named(name) if name.starts_with("container:") => return None,
+        // The data of a group's volume outlives the instance.
+        _ if task.needs_placeholder() => parts.name.as_str(),
         // An instance keeps its ID when its volumes move.
         _ if task.has_persistent_volumes() => parts.instance.id.as_str(),
         _ if task.volumes.iter().any(is_on_host) => &parts.instance.agent.host,

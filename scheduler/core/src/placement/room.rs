@@ -1,6 +1,6 @@
 //! The resources of an offer while tasks are placed on it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use messages::binary::encoded_size;
@@ -10,7 +10,7 @@ use model::resources::{Resource, Scalar, Value, ValueRef};
 use model::{Resources, Role};
 use runtime_core::Env;
 
-use super::disks::{find_disk, has_disks};
+use super::disks::has_disks;
 use super::volumes::{disk_of, volume_of};
 use crate::VolumeId;
 use crate::spec::{self, HostPort, Port, Spec, Task};
@@ -48,6 +48,8 @@ pub(crate) struct Allotment {
     pub(crate) ports: Vec<Option<u16>>,
     /// The ID of each persistent volume, by its path.
     pub(crate) volumes: BTreeMap<String, VolumeId>,
+    /// The IDs of the group's volumes that the task gets.
+    pub(crate) group_volumes: BTreeSet<VolumeId>,
     /// The disk of each volume that the task uses, by the volume's ID.
     pub(crate) disks: BTreeMap<VolumeId, Disk>,
     /// The resources that stay reserved with the volumes after the task.
@@ -146,11 +148,11 @@ impl Room {
             let resource = if volumes.contains_key(&volume.path) {
                 self.volumes.get(id).ok_or(Shortage::Volume)?.to_proto()
             } else {
-                let disk = find_disk(&draft.usable, &self.role, task.disk_of(volume), megabytes);
-                let disk = disk.ok_or(Shortage::Disk)?;
+                let choice = task.disk_of(volume);
+                let disk = self.find_space(&draft.usable, choice, megabytes)?;
                 draft.usable.sub_one(&disk);
                 draft.taken.add_one(disk.clone());
-                let created = self.create(disk, volume, id, &mut draft.operations);
+                let created = self.create(disk, (volume, choice), id, false, &mut draft.operations);
                 created.ok_or(Shortage::Disk)?
             };
             let disk = disk_of(&resource).map(|disk| (id.clone(), disk));
@@ -182,7 +184,7 @@ impl Room {
         }
         draft.taken += &further;
         if let Some(id) = &draft.volume {
-            further = self.reserve(&further, id, &mut draft.operations);
+            further = self.reserve(&further, id, false, &mut draft.operations);
         }
         Ok(own + &further)
     }

@@ -7,15 +7,17 @@ use std::path::Path;
 use std::sync::Arc;
 
 use messages::v1::offer::{Operation, operation};
-use messages::v1::resource::{DiskInfo, disk_info};
+use messages::v1::resource::{DiskInfo, SharedInfo, disk_info};
 use messages::v1::{self, Label, Labels};
-use model::Resources;
 use model::resources::{Reservation, ReservationKind, Resource, Scalar};
+use model::{Resources, UNSIZED_VOLUME_LABEL};
+use runtime_core::Env;
 
-use super::room::{Room, of, scalars, take_up_to};
-use crate::VolumeId;
-use crate::spec::{self, Task, Volume};
+use super::disks::find_disk;
+use super::room::{Allotment, Room, of, scalars, take_up_to};
+use crate::spec::{self, DiskChoice, Task, Volume};
 use crate::state::{Disk, Shortage};
+use crate::{Name, VolumeId};
 
 /// Key of the label on a reservation for a persistent volume. Its value is the volume's ID.
 const VOLUME_LABEL: &str = "mesos-scheduler-volume";
@@ -67,18 +69,21 @@ impl Room {
         &self,
         resources: &Resources,
         id: &VolumeId,
+        is_unsized: bool,
         operations: &mut Vec<Operation>,
     ) -> Resources {
-        let label = Label {
-            key: VOLUME_LABEL.to_owned(),
-            value: Some(id.to_string()),
+        let label = |(key, value): (&str, &str)| Label {
+            key: key.to_owned(),
+            value: Some(value.to_owned()),
         };
+        let mark = is_unsized.then_some((UNSIZED_VOLUME_LABEL, "true"));
+        let labels = [(VOLUME_LABEL, id.as_str())].into_iter().chain(mark);
         let reservation = Reservation {
             kind: ReservationKind::Dynamic,
             role: self.role.clone(),
             principal: self.principal.as_deref().map(Arc::from),
             labels: Some(Labels {
-                labels: vec![label],
+                labels: labels.map(label).collect(),
             }),
         };
         let has_role = |it: &Resource| it.reservation_role() == Some(&self.role);
@@ -87,16 +92,36 @@ impl Room {
         reserved + &resources.filter(has_role)
     }
 
+    /// Finds the disk space for a new volume of a task.
+    pub(super) fn find_space(
+        &self,
+        usable: &Resources,
+        choice: &DiskChoice,
+        megabytes: u64,
+    ) -> Result<Resource, Shortage> {
+        let found = if choice.is_unsized {
+            // Only a new reservation can have the label that lifts the quota.
+            let usable = usable.filter(|it| it.reservation_role() != Some(&self.role));
+            find_disk(&usable, &self.role, choice, megabytes)
+        } else {
+            find_disk(usable, &self.role, choice, megabytes)
+        };
+        found.ok_or(Shortage::Disk)
+    }
+
     /// Adds the operations that make a volume of disk space, and returns the volume.
     pub(super) fn create(
         &self,
         disk: Resource,
-        volume: &Volume,
+        (volume, choice): (&Volume, &DiskChoice),
         id: &VolumeId,
+        is_shared: bool,
         operations: &mut Vec<Operation>,
     ) -> Option<v1::Resource> {
-        let reserved = self.reserve(&Resources::from_iter([disk]), id, operations);
+        let disk = Resources::from_iter([disk]);
+        let reserved = self.reserve(&disk, id, choice.is_unsized, operations);
         let mut created = reserved.to_proto().pop()?;
+        created.shared = is_shared.then_some(SharedInfo {});
         created.disk = Some(Box::new(DiskInfo {
             persistence: Some(disk_info::Persistence {
                 id: id.to_string(),
@@ -113,6 +138,54 @@ impl Room {
             ..of(operation::Type::Create)
         });
         Some(created)
+    }
+
+    /// Creates a copy of a group's volume, which later tasks on this offer can have. `task` is that of its keeper.
+    pub(crate) fn create_copy(
+        &mut self,
+        keeper: &Name,
+        task: &Task,
+        env: &mut Env<'_>,
+    ) -> Result<Allotment, Shortage> {
+        let (volume, megabytes) = task.own_volumes().next().ok_or(Shortage::Volume)?;
+        let choice = task.disk_of(volume);
+        let space = self.find_space(&self.free, choice, megabytes)?;
+        let id = VolumeId::from(format!("{}{}", keeper.copy_prefix(), env.uuid()));
+        let mut operations = Vec::new();
+        let created = self.create(space.clone(), (volume, choice), &id, true, &mut operations);
+        let created = created.ok_or(Shortage::Disk)?;
+        let resource = Resource::from_proto(&created).map_err(|_| Shortage::Disk)?;
+        self.free.sub_one(&space);
+        self.operations.extend(operations);
+        self.volumes.insert(id.clone(), resource);
+        Ok(Allotment {
+            disks: disk_of(&created)
+                .map(|it| (id.clone(), it))
+                .into_iter()
+                .collect(),
+            volumes: [(volume.path.clone(), id)].into(),
+            ..Allotment::default()
+        })
+    }
+
+    /// Returns the resource by which a task gets an offered copy of a group's volume at `folder`.
+    pub(crate) fn share(&self, id: &VolumeId, folder: &Volume) -> Result<v1::Resource, Shortage> {
+        let mut resource = self.volumes.get(id).ok_or(Shortage::Volume)?.to_proto();
+        resource.disk.get_or_insert_default().volume = Some(super::container::mount(folder));
+        Ok(resource)
+    }
+
+    /// Lets `take` use the offer in several steps, and undoes all of them if it fails.
+    pub(crate) fn all_or_nothing<T>(
+        &mut self,
+        take: impl FnOnce(&mut Self) -> Result<T, Shortage>,
+    ) -> Result<T, Shortage> {
+        let before = (self.free.clone(), self.volumes.clone());
+        let operations = self.operations.len();
+        take(self).inspect_err(|_| {
+            (self.free, self.volumes) = before;
+            self.operations.truncate(operations);
+        })
     }
 
     /// Grows the offered volumes that are smaller than a task wants them. Returns whether there are

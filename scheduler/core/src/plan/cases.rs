@@ -290,6 +290,7 @@ impl Case {
             unconfirmed: with("unconfirmed").collect(),
             successors: misfits.chain(unsure).collect(),
             volume_obstacles: missing.collect(),
+            site: super::Site::default(),
             unknown: Unknown {
                 restored: self.has("unknown-task").then_some(&restored),
                 ..Unknown::default()

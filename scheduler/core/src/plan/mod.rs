@@ -9,6 +9,7 @@ mod backoff;
 mod canary;
 #[cfg(test)]
 mod cases;
+mod group_volumes;
 mod members;
 mod routes;
 pub mod runs;
@@ -21,6 +22,7 @@ mod unknown;
 pub(crate) use backends::{NetworkFacts, RouterFacts};
 pub(crate) use backoff::STABLE_UPTIME;
 pub use backoff::delay_after_end;
+pub(crate) use group_volumes::{Site, apart};
 pub(crate) use members::health_verdicts;
 pub(crate) use routes::PortFacts;
 pub(crate) use stop_reason::StopReason;
@@ -57,6 +59,7 @@ pub(crate) struct Situation<'a> {
     pub(crate) successors: BTreeMap<&'a InstanceId, Successor>,
     /// The idle instances that can't be launched on their volumes, with the reasons.
     pub(crate) volume_obstacles: BTreeMap<&'a InstanceId, Obstacle>,
+    pub(crate) site: Site<'a>,
     pub(crate) unknown: Unknown<'a>,
     pub(crate) ports: PortFacts<'a>,
     /// The private network of its group, if it is a member.
@@ -159,6 +162,7 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
     let mut own = plan_instances(workload, situation, &mut routes);
     stop_slow_launches(workload, situation, &mut own);
     own.is_delayed = (workload.delay).is_some_and(|it| !own.has_come(it.until, situation.now));
+    let at_site = situation.site.admit(workload, &mut own);
     let moving = withhold_moving(workload, &mut own.launch);
     let (launch, unknown) = situation.unknown.admit(workload, own.launch);
     let awaits_reports = unknown.is_some() || situation.unknown.concerns(workload);
@@ -171,6 +175,7 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
     let is_unserved = at_proxies.is_some();
     let in_cluster = unknown
         .or(moving)
+        .or(at_site)
         .or(at_volumes)
         .or(at_proxies)
         .or(own.obstacle);
@@ -188,6 +193,8 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
             || workload.rebalance.is_some()
             // An instance that stops on its volumes claims what its successor needs.
             || workload.tasks().any(|it| it.keeps_volumes() && it.run.is_none() && it.config != workload.serving().config)
+            // A copy of a group's volume is discarded when its last task has ended.
+            || (workload.is_keeper() && workload.instances.values().any(|it| it.goal == Goal::Wipe))
             || routes.contested.is_some()
             || (workload.canary().is_some() && !routes.is_empty())
             || (in_cluster.as_ref()).is_some_and(|it| *it != Obstacle::Promotion),

@@ -21,7 +21,7 @@ use std::time::Duration;
 use super::members::{Member, Standing};
 use super::routes::Routes;
 use super::{Launch, Plan, Progress, Situation, StopReason, Successor, stop_order};
-use crate::spec::{Count, Restart, Service};
+use crate::spec::{Count, HostPort, Restart, Service};
 use crate::state::{Goal, Instance, Obstacle, Phase, Revision, Workload};
 use crate::{InstanceId, Timestamp};
 
@@ -159,14 +159,21 @@ impl<'a> Planner<'a, '_> {
         for instance in self.workload.tasks() {
             if is_ending(instance) {
                 self.await_end(instance);
+            } else if instance.volumes.is_empty() {
+                // It is of a version from before the service has got a volume of its group.
+                if !self.is_written_off(instance) {
+                    let member = self.member(instance, true);
+                    self.members.push(member);
+                }
             } else if !ids.contains(&instance.id) {
                 self.retire(instance, StopReason::Surplus);
             }
         }
-        let missing = self.wanted.saturating_sub(placed.len());
+        let mut missing = self.wanted.saturating_sub(placed.len());
         let idle = placed.iter().filter(|it| it.instance.phase == Phase::Idle);
         let idle: BTreeSet<_> = idle.map(|it| &it.instance.id).collect();
         let finished = self.count_finished(|id| idle.contains(id), self.wanted);
+        let earlier = self.members.len();
         for member in &placed {
             let instance = member.instance;
             match instance.phase {
@@ -176,12 +183,22 @@ impl<'a> Planner<'a, '_> {
                 _ => self.members.push(*member),
             }
         }
+        let (min_available, max_total) = self.capacity();
+        if earlier > 0 {
+            let tasks = self.members.len() + self.ending.len() + self.plan.launch.len();
+            missing = missing.min(max_total.saturating_sub(tasks));
+        }
         self.plan.launch.extend(vec![Launch::New; missing]);
         if self.service.is_singleton() {
             let tasks = self.members.len() + self.ending.len();
             self.plan.launch.truncate(self.wanted.saturating_sub(tasks));
         }
-        self.capacity().0.min(self.wanted.saturating_sub(1))
+        // Instances without volumes need not stop before their successors start, unless they hold their ports.
+        let mut ports = self.target.spec.task.ports.iter();
+        if earlier > 0 && !ports.any(|it| matches!(it.host, HostPort::Fixed(_))) {
+            return min_available;
+        }
+        min_available.min(self.wanted.saturating_sub(1))
     }
 
     /// Lets up to `most` finished instances of the target take the place of running ones, and returns them. The others
@@ -243,7 +260,9 @@ impl<'a> Planner<'a, '_> {
             return false;
         };
         let (plan, situation) = (&mut self.plan, self.situation);
-        if plan.has_timed_out(since, timeouts.forget_after, situation) {
+        if instance.group_volumes.is_empty()
+            && plan.has_timed_out(since, timeouts.forget_after, situation)
+        {
             plan.give_up.push(instance.id.clone());
         }
         plan.has_timed_out(since, timeouts.replace_after, situation)
@@ -466,6 +485,7 @@ impl<'a> Planner<'a, '_> {
             || self
                 .workload
                 .volume_holders()
+                .chain(self.situation.site.holder)
                 .any(Instance::is_being_copied);
         let advanced = (proven.chain(self.routes.recovered())).fold(started, Timestamp::max);
         match rollout.progress_timeout.filter(|_| !is_held) {

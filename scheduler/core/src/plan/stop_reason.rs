@@ -23,6 +23,8 @@ pub(crate) enum StopReason {
     VolumesMove,
     #[error("its volumes move to another agent, where its run will resume")]
     RunMoves,
+    #[error("another copy of its group's volume was adopted")]
+    Displaced,
     #[error("the health check has failed: {0}")]
     Unhealthy(String),
     #[error("the task did not start within {} seconds", .0.as_secs())]
@@ -45,7 +47,7 @@ impl StopReason {
             Self::Unhealthy(_) | Self::LaunchTimeout(_) => Goal::Fail(self.to_string()),
             Self::Wiped | Self::Removed { wipes: true } => Goal::Wipe,
             Self::Interrupted | Self::RunMoves => Goal::Resume,
-            Self::VolumesMove => Goal::Stop,
+            Self::VolumesMove | Self::Displaced => Goal::Stop,
             Self::Surplus | Self::Outdated | Self::Drain | Self::Rebalance => Goal::Stop,
             Self::Killed | Self::RunKilled | Self::Removed { wipes: false } => Goal::Stop,
         }

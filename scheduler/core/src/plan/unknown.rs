@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Launch;
 use crate::Timestamp;
-use crate::spec::Service;
+use crate::spec::{PLACEHOLDER_PATH, Service};
 use crate::state::{Obstacle, Restored, Workload, instance_of};
 
 /// The facts about such tasks and volumes.
@@ -78,7 +78,9 @@ impl Unknown<'_> {
             return None;
         }
         let mut volumes = restored.volumes.iter();
-        if let Some((id, _)) = volumes.find(|(_, it)| paths.contains(&it.path)) {
+        if let Some((id, _)) =
+            volumes.find(|(_, it)| it.path != PLACEHOLDER_PATH && paths.contains(&it.path))
+        {
             return Some(Obstacle::UnknownVolume(id.clone()));
         }
         if restored.absent.is_none() || (!paths.is_empty() && !self.has_agents) {

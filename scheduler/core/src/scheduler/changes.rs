@@ -50,6 +50,8 @@ pub(crate) enum Changed {
     DrainEnded(AgentId),
     /// A discarded volume has to be found in an offer, or a move needs room.
     VolumesNeedOffers,
+    /// A keeper or a sharer of this group's volumes.
+    GroupVolumes(Name),
     /// The proxies or their lists.
     Proxies,
     /// The state of this published port at some proxy.
@@ -99,7 +101,9 @@ impl Changed {
                 queue.add_cluster_watchers()
             }
             Self::Network(group) => queue.add(store.members_of(group).map(|it| &it.name)),
-            Self::Routers(group) => queue.add_cluster_watchers_in(group),
+            Self::Routers(group) | Self::GroupVolumes(group) => {
+                queue.add_cluster_watchers_in(group)
+            }
             Self::DrainBegan(agent) | Self::DrainEnded(agent) => {
                 queue.add(store.workloads_on(agent));
                 queue.add_cluster_watchers();

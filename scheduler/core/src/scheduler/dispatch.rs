@@ -149,6 +149,7 @@ impl Scheduler {
         rebalancing::check(store, &self.settings, agents);
         let claim = claims::for_discarded(store, agents, &self.settings.config().role);
         self.claims.set_discarded(claim);
+        self.volume_handler().discard_unknown_placeholders(turn.now);
     }
 
     fn dispatch_timer(&mut self, timer: Timer, turn: &mut Turn<'_, '_>) {

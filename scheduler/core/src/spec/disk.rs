@@ -16,6 +16,9 @@ pub struct DiskChoice {
     pub max_megabytes: Option<u64>,
     /// Patterns for the field `path`, which is the disk's folder on the agent.
     pub constraints: Vec<Constraint>,
+    /// Whether the volume has no quota. It then reserves only [`UNSIZED_MEGABYTES`](super::UNSIZED_MEGABYTES).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_unsized: bool,
 }
 
 /// The kinds of disks that agents offer.
@@ -34,7 +37,18 @@ static ROOT_DISK: DiskChoice = DiskChoice {
     kind: DiskKind::Root,
     max_megabytes: None,
     constraints: Vec::new(),
+    is_unsized: false,
 };
+
+impl DiskChoice {
+    /// Returns the choice for a volume without a size.
+    pub fn without_size() -> Self {
+        Self {
+            is_unsized: true,
+            ..Self::default()
+        }
+    }
+}
 
 impl Task {
     /// Returns the disk for one of its persistent volumes.

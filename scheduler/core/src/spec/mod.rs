@@ -18,6 +18,7 @@ mod task;
 pub mod units;
 mod update;
 mod validate;
+mod volume;
 
 use std::collections::BTreeMap;
 
@@ -39,12 +40,13 @@ pub use schedule::{Cron, Repeat, Schedule, Times};
 pub use service::{Backoff, Count, KillOrder, Restart, Rollout, Service, Unreachable};
 pub use task::{
     Command, Constraint, Container, Engine, EnvValue, Fetch, HostPort, Network, Operator, Port,
-    Resources, Task, Volume, VolumeSource,
+    Resources, Task,
 };
 pub use task::{IpcMode, Linux, NamedNetwork};
 pub use update::Edition;
 pub(crate) use update::SERVICE_PORTS;
 pub use validate::{MAX_INSTANCES, Problem};
+pub use volume::{GroupVolume, PLACEHOLDER_PATH, UNSIZED_MEGABYTES, Volume, VolumeSource};
 
 /// The definition of a workload.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

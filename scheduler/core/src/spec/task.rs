@@ -6,7 +6,7 @@ use std::time::Duration;
 use model::image_rules::ImageRules;
 use serde::{Deserialize, Serialize};
 
-use super::{DiskChoice, Edition, File, ImageSettings, Pod, PrivateNetwork};
+use super::{DiskChoice, Edition, File, ImageSettings, Pod, PrivateNetwork, Volume, VolumeSource};
 use crate::Name;
 
 /// The template of a workload's tasks.
@@ -274,40 +274,6 @@ pub enum HostPort {
     None,
 }
 
-/// A folder or file that a task sees.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Volume {
-    /// Its path in the container, or a relative one in the sandbox.
-    pub path: String,
-    /// Whether the task may only read it.
-    pub read_only: bool,
-    /// Its content.
-    pub source: VolumeSource,
-}
-
-/// The content of a volume.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum VolumeSource {
-    /// A path on the agent. A relative one is in the sandbox, and may name a persistent volume.
-    Host(String),
-    /// Disk space that belongs to an instance, which then stays on its agent. Needs a relative path.
-    Persistent {
-        /// Its size.
-        megabytes: u64,
-    },
-    /// A file with the value of a secret.
-    Secret(Name),
-    /// A volume of a Docker volume driver.
-    External {
-        /// Name of the volume.
-        name: String,
-        /// Name of the driver.
-        driver: String,
-        /// Options for the driver.
-        options: BTreeMap<String, String>,
-    },
-}
-
 /// A rule for the agents of a workload.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Constraint {
@@ -366,11 +332,6 @@ impl Task {
         first.into_iter().chain(more)
     }
 
-    /// Returns whether its instances stay on their agents.
-    pub fn has_persistent_volumes(&self) -> bool {
-        self.persistent_volumes().next().is_some()
-    }
-
     /// Iterates over the secrets that the task uses.
     pub fn secrets(&self) -> impl Iterator<Item = &Name> {
         let containers = self.containers().iter().map(|it| &it.task);
@@ -389,14 +350,6 @@ impl Task {
         let logins = self.container.iter().flat_map(|it| &it.pull_config);
         let files = self.files.iter().filter_map(File::secret);
         variables.chain(volumes).chain(files).chain(logins)
-    }
-
-    /// Iterates over the persistent volumes, with their sizes in MB.
-    pub fn persistent_volumes(&self) -> impl Iterator<Item = (&Volume, u64)> {
-        self.volumes.iter().filter_map(|it| match it.source {
-            VolumeSource::Persistent { megabytes } => Some((it, megabytes)),
-            _ => None,
-        })
     }
 }
 

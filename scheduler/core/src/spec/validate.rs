@@ -3,6 +3,7 @@
 mod files;
 mod image_settings;
 mod pod;
+mod volumes;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,9 +11,8 @@ use std::time::Duration;
 use thiserror::Error;
 
 use super::{
-    Checker, Command, Constraint, Count, DiskChoice, DiskKind, Engine, HostPort, IpcMode, Job,
-    Kind, Network, Operator, PortRef, Probe, Restart, Service, Spec, Task, Trigger, Volume,
-    VolumeSource,
+    Checker, Command, Constraint, Count, Engine, HostPort, IpcMode, Job, Kind, Network, Operator,
+    PortRef, Probe, Restart, Service, Spec, Task, Trigger,
 };
 use crate::Timestamp;
 use crate::placement::whole_match;
@@ -237,56 +237,6 @@ impl Problems {
                 }
             }
         }
-    }
-
-    fn volumes(&mut self, task: &Task) {
-        let mut paths = BTreeSet::new();
-        for (index, Volume { path, source, .. }) in task.volumes.iter().enumerate() {
-            let field = |name| format!("volumes/{index}/{name}");
-            let is_new = !path.is_empty() && paths.insert(path);
-            self.require(is_new, &field("path"), "must be unique, and not empty");
-            match source {
-                VolumeSource::Persistent { megabytes } => {
-                    let is_plain = !path.contains('/') && !matches!(path.as_str(), "." | "..");
-                    self.require(
-                        is_plain,
-                        &field("path"),
-                        "must be a folder's name, such as 'data'",
-                    );
-                    let is_valid = (1.0..=MAX_AMOUNT).contains(&(*megabytes as f64));
-                    self.require(
-                        is_valid,
-                        &field("source"),
-                        "needs a size from 1 to 10^12 MB",
-                    );
-                    if let Some(disk) = task.disks.get(path) {
-                        self.disk(&field("disk"), disk, *megabytes);
-                    }
-                }
-                VolumeSource::Secret(_) => {
-                    let message =
-                        "Docker can't mount a secret: use a variable, or the Mesos containerizer";
-                    self.require(task.engine() == Engine::Mesos, &field("source"), message);
-                }
-                VolumeSource::Host(name) | VolumeSource::External { name, .. } => {
-                    self.require(!name.is_empty(), &field("source"), "must not be empty");
-                }
-            }
-        }
-    }
-
-    fn disk(&mut self, path: &str, disk: &DiskChoice, megabytes: u64) {
-        let is_bound = |most| disk.kind == DiskKind::Mount && most >= megabytes;
-        let message = "a maximum size needs the type mount, and must not be below the size";
-        self.require(disk.max_megabytes.is_none_or(is_bound), path, message);
-        let is_pattern = |it: &Constraint| {
-            it.field == "path" && matches!(it.operator, Operator::Like(_) | Operator::Unlike(_))
-        };
-        let is_valid = |it| disk.kind != DiskKind::Root && is_pattern(it);
-        let message =
-            "constraints need the type path or mount, and must be 'path LIKE' or 'path UNLIKE'";
-        self.require(disk.constraints.iter().all(is_valid), path, message);
-        self.constraints(&format!("{path}/constraints"), &disk.constraints);
     }
 
     fn constraints(&mut self, list: &str, constraints: &[Constraint]) {

@@ -1,6 +1,6 @@
 //! An instance of a service, or an attempt of a job.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use messages::v1::TaskState;
@@ -20,7 +20,8 @@ pub struct Instance {
     pub id: InstanceId,
     /// The ID of its latest task: `shop_web.instance-UUID._app.1`, or `ct:DUE:ATTEMPT:NAME:N`.
     pub task_id: TaskId,
-    /// Number of tasks that it has had.
+    /// Number of tasks that it has had. A copy of a group's volume counts those that may have started on it, until one
+    /// is known to have.
     pub launches: u32,
     /// The version that its task runs.
     pub version: Version,
@@ -37,6 +38,9 @@ pub struct Instance {
     pub image: Option<Arc<ImageDeclarations>>,
     /// The persistence ID of each persistent volume, by its path.
     pub volumes: BTreeMap<String, VolumeId>,
+    /// The persistence IDs of its group's volumes that its latest task has.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub group_volumes: BTreeSet<VolumeId>,
     /// The disk of each persistent volume, by its ID. Earlier releases did not store them.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub disks: BTreeMap<VolumeId, Disk>,

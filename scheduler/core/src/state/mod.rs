@@ -6,6 +6,7 @@ mod balance;
 mod deployment;
 mod finished;
 mod gates;
+mod group_volumes;
 mod image;
 mod instance;
 mod network;
@@ -30,6 +31,7 @@ pub use balance::{Move, Rebalance};
 pub use deployment::{Action, ActionKind, Deployment, Outcome};
 pub use finished::FinishedInstance;
 pub use gates::Gates;
+pub(crate) use group_volumes::connected_parts;
 pub use image::{ExposedPort, ImageDeclarations};
 pub use instance::{Agent, ContainerTask, Disk, Goal, Health, Instance, Phase};
 pub(crate) use network::Contents;
@@ -57,7 +59,7 @@ pub struct State {
     pub launched: Timestamp,
     /// The time that counts for timeouts.
     pub uptime: Uptime,
-    /// Services and jobs, also removed ones that still have tasks or volumes. See [`Self::workload`].
+    /// Services and jobs, also removed ones that still have tasks or volumes, and the keepers of groups' volumes. See [`Self::workload`].
     pub workloads: OrdMap<Name, Arc<Workload>>,
     /// The groups that were created explicitly. Others exist only as prefixes of names.
     pub groups: OrdMap<Name, Group>,

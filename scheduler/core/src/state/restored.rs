@@ -54,6 +54,16 @@ impl Restored {
         self.absent.iter().flat_map(BTreeMap::values)
     }
 
+    /// Returns an unknown volume whose ID says that it is a copy of a keeper's volume.
+    pub(crate) fn copy_for(&self, keeper: &Name) -> Option<&VolumeId> {
+        let prefix = keeper.copy_prefix();
+        let (id, _) = self
+            .volumes
+            .range(VolumeId::from(prefix.as_str())..)
+            .next()?;
+        id.as_str().starts_with(&prefix).then_some(id)
+    }
+
     /// Iterates over the unknown tasks whose IDs say that they belong to a service or job.
     pub fn tasks_of(&self, name: &Name) -> impl Iterator<Item = (&TaskId, &AgentId)> + use<'_> {
         let starting_with = |prefix: String| {

@@ -130,6 +130,10 @@ pub enum Obstacle {
     VolumeMissing(String),
     /// An instance's volumes are being copied to this host.
     VolumesMoving(String),
+    /// The volumes that a task needs together are on these two hosts.
+    VolumesApart(String, String),
+    /// A task of this service or job has to end before another one gets its group's volume.
+    VolumeBusy(Name),
     /// A singleton's task on this host has to end before the next one starts.
     Ending(String),
     /// The agent on this host has not confirmed the latest list of the private network, or its tunnel to the listed
@@ -429,7 +433,9 @@ impl Workload {
 
     /// Returns whether an instance must have ended for certain before another takes its place.
     pub fn needs_proof_of_end(&self, instance: &Instance) -> bool {
-        instance.keeps_volumes() || self.spec().service().is_some_and(Service::is_singleton)
+        instance.keeps_volumes()
+            || !instance.group_volumes.is_empty()
+            || self.spec().service().is_some_and(Service::is_singleton)
     }
 
     /// Counts the tasks.

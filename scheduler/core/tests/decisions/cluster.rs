@@ -136,6 +136,11 @@ fn resources(protos: &[messages::v1::Resource]) -> Resources {
     Resources::from_proto(protos).unwrap()
 }
 
+/// Returns the resources that a task takes from others. A shared volume stays free.
+fn taken_by(task: &TaskInfo) -> Resources {
+    resources(&task.resources).non_shared()
+}
+
 fn total() -> Resources {
     Resources::parse("cpus:2;mem:1024;disk:100;ports:[31000-31009]", &Role::any()).unwrap()
 }
@@ -287,7 +292,7 @@ impl Cluster {
 
     pub(crate) fn end(&mut self, id: &str, state: TaskState) {
         if let Some(task) = self.running.remove(id) {
-            *self.free.get_mut(&task.agent_id.value).unwrap() += resources(&task.resources);
+            *self.free.get_mut(&task.agent_id.value).unwrap() += taken_by(&task);
             if let Some(executor) = self.executors.remove(id)
                 && !self.executors.values().any(|it| *it == executor)
             {
@@ -527,7 +532,8 @@ impl Cluster {
                         true => Vec::new(),
                         false => self.total_of(id).to_proto(),
                     },
-                    allocated_resources: (self.total_of(id) - &self.free[id]).to_proto(),
+                    allocated_resources: (self.total_of(id) - &self.free[id] + &self.shared_on(id))
+                        .to_proto(),
                     ..get_agents::Agent::default()
                 };
                 let listed = self
@@ -563,7 +569,7 @@ impl Cluster {
             .filter(|it| it.1.agent_id.value == agent);
         let (mut total, mut executors) = (self.free[agent].clone(), BTreeMap::new());
         for (id, task) in tasks {
-            total += resources(&task.resources);
+            total += taken_by(task);
             executors.extend(self.executors.get(id).map(|it| (&it.executor_id.value, it)));
         }
         executors
@@ -572,7 +578,19 @@ impl Cluster {
         total
     }
 
+    /// Returns the shared volumes that tasks use on an agent.
+    fn shared_on(&self, agent: &str) -> Resources {
+        let tasks = self
+            .running
+            .values()
+            .filter(|it| it.agent_id.value == agent);
+        tasks.fold(Resources::new(), |sum, it| {
+            sum + &resources(&it.resources).shared()
+        })
+    }
+
     fn operate(&mut self, agent: &str, operation: Operation) {
+        let in_use = self.shared_on(agent);
         let free = self.free.get_mut(agent).unwrap();
         let mut exchange = |from: Resources, to: Resources| {
             assert!(free.contains(&from), "{free} lacks {from}");
@@ -588,6 +606,7 @@ impl Cluster {
         } else if let Some(volumes) = operation.create.map(|it| resources(&it.volumes)) {
             exchange(plain(&volumes), volumes);
         } else if let Some(volumes) = operation.destroy.map(|it| resources(&it.volumes)) {
+            assert!(!in_use.contains(&volumes), "{volumes} is in use");
             exchange(volumes.clone(), plain(&volumes));
         } else if let Some(grow) = operation.grow_volume {
             let parts = resources(&[grow.volume.clone(), grow.addition]);
@@ -602,15 +621,16 @@ impl Cluster {
             self.executors
                 .extend(ids.map(|id| (id, group.executor.clone())));
         }
-        tasks
-            .iter()
-            .for_each(|task| exchange(resources(&task.resources), Resources::new()));
+        for task in &tasks {
+            let all = resources(&task.resources);
+            exchange(all.clone(), all.shared());
+        }
         for task in tasks {
             let id = task.task_id.value.clone();
             assert!(self.used_ids.insert(id.clone()), "{id} is used twice");
             self.launched.push(task.clone());
             if self.broken.contains(agent) {
-                *self.free.get_mut(agent).unwrap() += resources(&task.resources);
+                *self.free.get_mut(agent).unwrap() += taken_by(&task);
                 let reason = Reason::ContainerLaunchFailed;
                 self.send(&id, TaskState::TaskFailed, |it| it.set_reason(reason));
                 continue;

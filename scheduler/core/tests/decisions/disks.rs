@@ -54,6 +54,7 @@ fn on(kind: DiskKind, max_megabytes: Option<u64>, path: Option<Operator>) -> Spe
             kind,
             max_megabytes,
             constraints,
+            is_unsized: false,
         },
     );
     spec

@@ -9,6 +9,8 @@ mod doubt;
 mod finishing;
 mod gates;
 mod gating_checks;
+mod group_volume_moves;
+mod group_volumes;
 mod images;
 mod jobs;
 mod networks;

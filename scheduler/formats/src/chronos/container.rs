@@ -126,7 +126,7 @@ pub(super) fn write(task: &Task) -> Option<Value> {
     let volumes = volumes.filter(|it| {
         !matches!(
             it.source,
-            VolumeSource::Secret(_) | VolumeSource::Persistent { .. }
+            VolumeSource::Secret(_) | VolumeSource::Persistent { .. } | VolumeSource::Group { .. }
         )
     });
     let settings = json!({
@@ -152,7 +152,8 @@ fn write_volume(volume: &Volume) -> Value {
         } => {
             json!({"external": {"name": name, "provider": driver, "options": write_pairs(options)}})
         }
-        VolumeSource::Persistent { .. } | VolumeSource::Secret(_) => json!({}),
+        VolumeSource::Persistent { .. } | VolumeSource::Group { .. } => json!({}),
+        VolumeSource::Secret(_) => json!({}),
     };
     extended(source, write_app::place(volume))
 }

@@ -31,6 +31,12 @@ pub fn update(old: &Workload, new: &mut Spec, now: Timestamp) {
     }
 
     keep_unchanged(&mut new.task, &shown.spec.task, &old.spec().task);
+    // Chronos' JSON shows the mounts of a group's volume, but not the volume.
+    for volume in old.spec().task.group_volumes() {
+        if !new.task.volumes.contains(volume.folder) {
+            new.task.volumes.push(volume.folder.clone());
+        }
+    }
     for (name, value) in &old.spec().task.env {
         if matches!(value, EnvValue::Secret(_)) && !new.task.env.contains_key(name) {
             new.task.env.insert(name.clone(), value.clone());

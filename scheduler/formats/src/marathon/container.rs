@@ -171,6 +171,7 @@ pub(super) fn persistent(
         kind: field.get("type").choice(DISK_KINDS).unwrap_or_default(),
         max_megabytes: field.get("maxSize").whole(),
         constraints: constraints::read_list(&field.get("constraints")),
+        is_unsized: false,
     };
     if disk != DiskChoice::default() {
         disks.insert(path, disk);

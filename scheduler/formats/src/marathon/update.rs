@@ -1,6 +1,8 @@
 //! Partial updates, which name only the fields that change.
 
-use scheduler_core::spec::{Kind, Rollout, Spec};
+use std::collections::BTreeMap;
+
+use scheduler_core::spec::{Kind, Rollout, Spec, Task, VolumeSource};
 use scheduler_core::state::Workload;
 use serde_json::Value;
 
@@ -124,6 +126,7 @@ fn keep_short_form(spec: &mut Spec, old: &Workload, is_same: impl Fn(&str) -> bo
         container.engine = old.spec().task.engine();
     }
     spec.task.take_rules(&old.spec().task);
+    keep_volumes(&mut spec.task, &old.spec().task);
     spec.task.files.clone_from(&old.spec().task.files);
     spec.task.image_settings = old.spec().task.image_settings.clone();
     if is_same("healthChecks") {
@@ -150,4 +153,23 @@ fn keep_short_form(spec: &mut Spec, old: &Workload, is_same: impl Fn(&str) -> bo
     let notes = old.spec().notes.clone().into_iter();
     spec.notes
         .extend(notes.filter(|it| !written::is_field(&it.0)));
+}
+
+/// Restores the volumes of a group and those without a size, which Marathon's JSON shows as ordinary persistent ones.
+fn keep_volumes(new: &mut Task, old: &Task) {
+    let by_path: BTreeMap<_, _> = old.volumes.iter().map(|it| (&it.path, it)).collect();
+    for volume in &mut new.volumes {
+        let Some(&before) = by_path.get(&volume.path) else {
+            continue;
+        };
+        match (&before.source, &volume.source) {
+            (VolumeSource::Group { .. }, VolumeSource::Persistent { .. }) => {
+                volume.source = before.source.clone();
+            }
+            (was, is) if was == is && old.disk_of(before).is_unsized => {
+                new.disks.entry(volume.path.clone()).or_default().is_unsized = true;
+            }
+            _ => {}
+        }
+    }
 }

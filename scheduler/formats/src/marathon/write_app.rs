@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use scheduler_core::spec::{
     Checker, Command, Count, DiskChoice, Engine, EnvValue, Fetch, HealthCheck, HostPort, IpcMode,
-    KillOrder, Network, Port, PortRef, Probe, ReadinessCheck, Service, Spec, Task, Volume,
-    VolumeSource,
+    KillOrder, Network, Port, PortRef, Probe, ReadinessCheck, Service, Spec, Task,
+    UNSIZED_MEGABYTES, Volume, VolumeSource,
 };
 use scheduler_core::state::{Revision, Workload};
 use serde_json::{Map, Value, json};
@@ -241,6 +241,9 @@ fn volume(volume: &Volume, task: &Task) -> Value {
     let source = match &volume.source {
         VolumeSource::Host(path) => json!({"hostPath": path}),
         VolumeSource::Persistent { megabytes } => persistent(*megabytes, task.disk_of(volume)),
+        VolumeSource::Group { megabytes, .. } => {
+            persistent(megabytes.unwrap_or(UNSIZED_MEGABYTES), task.disk_of(volume))
+        }
         VolumeSource::Secret(name) => json!({"secret": name}),
         VolumeSource::External {
             name,

@@ -80,7 +80,9 @@ fn volume(volume: &Volume, pod: &Task) -> Value {
             write_app::persistent(*megabytes, pod.disk_of(volume))
         }
         VolumeSource::Secret(name) => json!({"secret": name}),
-        VolumeSource::Host(_) | VolumeSource::External { .. } => json!({}),
+        VolumeSource::Host(_) | VolumeSource::Group { .. } | VolumeSource::External { .. } => {
+            json!({})
+        }
     };
     extended(source, json!({"name": path}))
 }

@@ -9,6 +9,7 @@ mod ports;
 mod private_network;
 mod service;
 mod task;
+mod volumes;
 mod write;
 
 use std::collections::BTreeMap;

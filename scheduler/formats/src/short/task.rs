@@ -8,14 +8,14 @@ use scheduler_core::spec::{
     Resources, Task, Volume, VolumeSource,
 };
 
-use super::{files, image_settings};
+use super::{files, image_settings, volumes};
 use crate::constraints;
 use crate::field::{Field, number};
 use crate::marathon::container::{ENGINES, download};
 
 pub(super) fn read(field: &Field<'_>, is_service: bool) -> Task {
     let ports = super::ports::read(&field.get("ports").gives("ports"), is_service);
-    let volumes = volumes(&field.get("volumes").gives("volumes"));
+    let (volumes, disks) = volumes::read(&field.get("volumes").gives("volumes"));
     let mut constraints = constraints::read(field);
     let spread = field.get("spread").one_or_more();
     constraints.extend(
@@ -59,6 +59,7 @@ pub(super) fn read(field: &Field<'_>, is_service: bool) -> Task {
         network,
         ports,
         volumes,
+        disks,
         constraints,
         accepted_roles: Vec::new(),
         kill_grace: field.get("kill_grace").duration(),
@@ -135,7 +136,7 @@ fn check_script(field: &Field<'_>, command: &Command, network: &Network, ports: 
     }
 }
 
-fn megabytes(field: &Field<'_>) -> Option<f64> {
+pub(super) fn megabytes(field: &Field<'_>) -> Option<f64> {
     field.parse("megabytes, or a size such as 2GB", size)
 }
 
@@ -237,57 +238,4 @@ fn network(field: &Field<'_>, ports: &[Port]) -> Network {
             Network::Named(name.to_owned())
         }
     }
-}
-
-fn volumes(list: &Field<'_>) -> Vec<Volume> {
-    let mut volumes: Vec<_> = list.items().filter_map(|it| volume(&it)).collect();
-    // A persistent volume is a folder in the sandbox. A second volume mounts it at an absolute path.
-    let mut mounts = Vec::new();
-    for volume in &mut volumes {
-        if matches!(volume.source, VolumeSource::Persistent { .. }) && volume.path.starts_with('/')
-        {
-            let folder = folder_for(&volume.path);
-            let source = VolumeSource::Host(folder.clone());
-            mounts.push(Volume {
-                source,
-                ..volume.clone()
-            });
-            volume.path = folder;
-        }
-    }
-    volumes.extend(mounts);
-    volumes
-}
-
-/// Returns the folder in the sandbox for a persistent volume at an absolute path.
-pub(super) fn folder_for(path: &str) -> String {
-    path.trim_matches('/').replace('/', "-")
-}
-
-fn volume(field: &Field<'_>) -> Option<Volume> {
-    if field.is_set() && !field.value.is_object() {
-        field.refuse_value("{path, size}, {path, host} or {path, secret}");
-        return None;
-    }
-    let (path, read_only) = (
-        field.get("path").required().text(),
-        field.get("read_only").is_on(),
-    );
-    let sources = ["size", "host", "secret"].map(|key| field.get(key));
-    let source = match sources.each_ref().map(|it| it.is_set().then_some(it)) {
-        [Some(size), None, None] => VolumeSource::Persistent {
-            megabytes: megabytes(size)?.ceil() as u64,
-        },
-        [None, Some(host), None] => VolumeSource::Host(host.text()?),
-        [None, None, Some(secret)] => VolumeSource::Secret(secret.clone().gives("secrets").name()?),
-        _ => {
-            field.refuse("needs exactly one of size, host and secret");
-            return None;
-        }
-    };
-    Some(Volume {
-        path: path?,
-        read_only,
-        source,
-    })
 }

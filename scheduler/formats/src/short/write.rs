@@ -6,12 +6,11 @@ use std::time::Duration;
 use scheduler_core::Name;
 use scheduler_core::spec::{
     Command, Count, Engine, EnvValue, Fetch, HealthCheck, Job, Kind, Network, PortRef, Probe,
-    ReadinessCheck, Restart, Service, Spec, Task, Trigger, Volume, VolumeSource,
+    ReadinessCheck, Restart, Service, Spec, Task, Trigger,
 };
 use serde_json::{Value, json};
 
-use super::task::folder_for;
-use super::{files, image_settings};
+use super::{files, image_settings, volumes};
 use crate::marathon::write_app::extended;
 use crate::scope::Scope;
 use crate::{Settings, chronos, constraints};
@@ -115,7 +114,7 @@ fn task(task: &Task) -> Value {
             Network::Named(name) => name,
         },
         "ports": Value::from_iter(task.ports.iter().map(super::ports::write)),
-        "volumes": Value::from_iter(task.volumes.iter().filter_map(|it| volume(it, task))),
+        "volumes": volumes::write(task),
         "constraints": Value::from_iter(constraints),
         "kill_grace": task.kill_grace.map(time),
     })
@@ -124,31 +123,6 @@ fn task(task: &Task) -> Value {
 fn fetch(it: &Fetch) -> Value {
     let (extract, executable) = (it.extract, it.executable);
     json!({"uri": it.uri, "path": it.destination, "extract": extract, "executable": executable, "cache": it.cache})
-}
-
-/// Writes a volume. The mount of a persistent one at an absolute path is part of that one.
-fn volume(volume: &Volume, task: &Task) -> Option<Value> {
-    let mounts = |mount: &Volume, data: &Volume| {
-        matches!(&mount.source, VolumeSource::Host(folder) if *folder == data.path)
-            && mount.path.starts_with('/')
-            && folder_for(&mount.path) == data.path
-    };
-    let mut path = &volume.path;
-    let source = match &volume.source {
-        VolumeSource::Persistent { megabytes } => {
-            let mount = task.volumes.iter().find(|it| mounts(it, volume));
-            path = mount.map_or(path, |it| &it.path);
-            json!({"size": size(*megabytes as f64)})
-        }
-        _ if task.persistent_volumes().any(|(it, _)| mounts(volume, it)) => return None,
-        VolumeSource::Host(host) => json!({"host": host}),
-        VolumeSource::Secret(name) => json!({"secret": name}),
-        VolumeSource::External { .. } => return None,
-    };
-    Some(extended(
-        source,
-        json!({"path": path, "read_only": volume.read_only}),
-    ))
 }
 
 fn service(name: &Name, it: &Service, task: &Task) -> Value {
@@ -256,7 +230,7 @@ fn number(number: f64) -> Value {
     }
 }
 
-fn size(megabytes: f64) -> Value {
+pub(super) fn size(megabytes: f64) -> Value {
     match megabytes >= 1024.0 && megabytes % 1024.0 == 0.0 {
         true => json!(format!("{}GB", megabytes / 1024.0)),
         false => number(megabytes),

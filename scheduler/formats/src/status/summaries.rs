@@ -9,7 +9,7 @@ use scheduler_core::state::{Instance, Obstacle, Phase, Shortage, Stage, Waiting,
 use scheduler_core::{Timestamp, shell_word};
 use task_names::shown_in;
 
-use super::{VolumeStatus, awaits_promotion, port_faults, result_word, rough};
+use super::{awaits_promotion, port_faults, result_word, rough};
 
 /// Time for which a launch waits for room before its service or job needs attention.
 const STUCK_DELAY: Duration = Duration::from_secs(60);
@@ -20,7 +20,12 @@ const OFFER_DELAY: Duration = Duration::from_secs(5);
 /// Returns the parts of a service's summary, and whether it is failing.
 pub(super) fn service_summary(workload: &Workload, now: Timestamp) -> (Vec<String>, bool) {
     if workload.is_removed {
-        let summary = match (workload.tasks().count(), VolumeStatus::of(workload).count()) {
+        let volumes = workload
+            .data_holders()
+            .map(|it| it.volumes.len())
+            .sum::<usize>();
+        let summary = match (workload.tasks().count(), volumes) {
+            _ if workload.is_keeper() => "left, keeps its data".to_owned(),
             (0, 1) => "removed, keeps 1 volume".to_owned(),
             (0, volumes @ 2..) => format!("removed, keeps {volumes} volumes"),
             (tasks, _) => format!("stopping, {tasks} left"),
@@ -176,6 +181,8 @@ pub(super) fn obstacle_summary(obstacle: &Obstacle) -> String {
         }
         Obstacle::VolumeMissing(host) => format!("its volume on {host} is missing"),
         Obstacle::VolumesMoving(host) => format!("its volumes are moving to {host}"),
+        Obstacle::VolumesApart(one, other) => format!("its volumes are on {one} and on {other}"),
+        Obstacle::VolumeBusy(name) => format!("waiting until a task of {name} has left its volume"),
         Obstacle::Ending(host) => format!("waiting for its task on {host} to end"),
         Obstacle::NetworkBehind(host) => format!("waiting until {host} reaches it in the network"),
         Obstacle::MostFailing => "most instances fail, so one is replaced at a time".to_owned(),
@@ -213,6 +220,11 @@ pub(super) fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String>
                 task_name(task)
             ));
         }
+        Obstacle::VolumesApart(one, other) => {
+            return Some(format!(
+                "`mesos volumes` lists them, and `mesos volumes move VOLUME {one}` brings one from {other} to the others."
+            ));
+        }
         Obstacle::UnknownVolume(id) => {
             return Some(format!(
                 "`mesos state adopt {name} --volume={id}` uses it, and `mesos abandon {name}` starts on an empty one."
@@ -235,6 +247,9 @@ pub(super) fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String>
     };
     let effect = match (workload.is_removed, has_volumes) {
         (true, _) => "stops waiting for it",
+        (false, true) if spec.task.has_group_volumes() => {
+            "starts it, and all that share its volumes, on empty ones"
+        }
         (false, true) if spec.job().is_some() => "lets the job go on with an empty volume",
         (false, true) => "starts another instance on an empty volume",
         (false, false) => "starts another instance",

@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 
 use model::AgentId;
 use scheduler_core::spec::Task;
-use scheduler_core::state::{Instance, MoveStage, Phase, Workload};
+use scheduler_core::state::{Instance, MoveStage, State, Workload};
 use scheduler_core::{MoveId, VolumeId, shell_word};
 use serde::{Deserialize, Serialize};
-use task_names::shown_in;
 
-/// An unfinished move of an instance's volumes.
+/// An unfinished move of an instance's volumes, with those that they are connected with.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct MoveStatus {
     /// The ID that its further steps must name.
@@ -18,25 +17,36 @@ pub struct MoveStatus {
     pub to: AgentId,
     /// Its progress.
     pub stage: MoveStage,
-    /// Whether the instance has no task.
+    /// Whether no task has the volumes.
     pub is_stopped: bool,
     /// The ID of each new volume, by the ID of the present one. Empty until the destination has offered room.
     pub copies: BTreeMap<VolumeId, VolumeId>,
 }
 
 impl MoveStatus {
-    /// Describes an instance's move, if it has one.
-    pub fn of(instance: &Instance) -> Option<Self> {
-        let own = instance.volume_move.as_ref()?;
-        let copies = own.copy.iter().flat_map(|it| &it.volumes);
-        let copies = copies
-            .filter_map(|(path, new)| Some((instance.volumes.get(path)?.clone(), new.clone())));
+    /// Describes the move of the volume with this ID, if it has one.
+    pub fn of(state: &State, volume: &VolumeId) -> Option<Self> {
+        let (workload, instance) = state.holder_of(volume)?;
+        let (own, moving) = (
+            instance.volume_move.as_ref()?,
+            state.moving_with(workload, instance),
+        );
+        let instances = || moving.iter().map(|it| it.1);
+        let mut stages = instances().filter_map(|it| Some(&it.volume_move.as_ref()?.stage));
+        let refusal = stages.find(|it| matches!(it, MoveStage::Refused(_)));
+        let has_room = instances().all(|it| it.unfinished_copy().is_some());
+        let with_data = instances().filter(|it| has_room && !it.has_only_placeholder());
+        let copies = with_data.flat_map(Instance::copied_volumes);
         Some(Self {
             id: own.id.clone(),
             to: own.to.clone(),
-            stage: own.stage.clone(),
-            is_stopped: instance.phase == Phase::Idle,
-            copies: copies.collect(),
+            stage: refusal.unwrap_or(&own.stage).clone(),
+            is_stopped: moving
+                .iter()
+                .all(|(workload, it)| state.is_at_rest(workload, it)),
+            copies: copies
+                .map(|(old, new)| (old.clone(), new.clone()))
+                .collect(),
         })
     }
 }
@@ -65,5 +75,5 @@ pub(crate) fn contradiction(workload: &Workload, task: &Task) -> Option<String> 
 }
 
 fn name_of(workload: &Workload, instance: &Instance) -> String {
-    shell_word(&shown_in(workload.name.as_str(), instance.id.as_str())).to_string()
+    shell_word(&workload.name_of(instance)).to_string()
 }

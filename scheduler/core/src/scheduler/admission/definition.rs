@@ -134,7 +134,7 @@ impl Admission<'_> {
     /// Returns the mistakes of a task that only the state and the settings reveal.
     fn problems_in_context(&self, name: &Name, task: &Task) -> Vec<Problem> {
         let (role, secrets) = (self.settings.role_of(self.store, name), &self.store.secrets);
-        let mut problems = Vec::new();
+        let mut problems = self.volume_name_problems(name, task);
         for secret in task.secrets().filter(|it| !secrets.contains_key(*it)) {
             let message = format!("secret '{secret}' does not exist: set it first");
             problems.push(Problem::new("secrets", message));
@@ -157,7 +157,8 @@ impl Admission<'_> {
         let old = self.store.workloads.get(name);
         if old.is_some_and(|old| changes_volumes(old, task)) {
             let message = "persistent volumes can't be added, removed or changed, except that those on \
-                           root and path disks can grow: deploy it under another name";
+                           root and path disks can grow: deploy it under another name. Volumes with a 'name' can \
+                           come and go";
             problems.push(Problem::new("volumes", message));
         }
         problems
@@ -202,7 +203,7 @@ fn check_sizes(workload: &Workload, spec: &Spec) -> Result<(), Refusal> {
 /// Returns whether a task has other volumes than a workload. It would then start on an empty one.
 fn changes_volumes(old: &Workload, task: &Task) -> bool {
     let mounts = |task: &Task| -> BTreeMap<_, _> {
-        let mounts = task.persistent_volumes().map(|(it, megabytes)| {
+        let mounts = task.own_volumes().map(|(it, megabytes)| {
             let disk = task.disk_of(it).clone();
             let fixed_size = (disk.kind == DiskKind::Mount).then_some(megabytes);
             (it.path.clone(), (it.read_only, disk, fixed_size))
@@ -211,8 +212,10 @@ fn changes_volumes(old: &Workload, task: &Task) -> bool {
     };
     let (before, after) = (mounts(&old.spec().task), mounts(task));
     // A removed service's volumes return only with a definition that has any.
-    let gets_data_back = old.has_volumes() && !before.is_empty() && !after.is_empty();
-    before != after && (!old.is_removed || gets_data_back)
+    let has_data = old.data_holders().next().is_some();
+    let gets_data_back = has_data && !before.is_empty() && !after.is_empty();
+    (before != after && (!old.is_removed || gets_data_back))
+        || (has_data && task.needs_placeholder())
 }
 
 /// Returns the latest version that is current, runs or has finished, and whose instances suit `spec`.

@@ -5,6 +5,7 @@
 
 mod definition;
 mod edits;
+mod group_volumes;
 mod networks;
 mod on_deploy;
 mod parents;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use messages::v1::TaskState;
 use model::AgentId;
 
+use super::group_volumes::NewCopy;
 use super::{probes, used_ports};
 use crate::request::{AdoptedTask, Adoption, Refusal};
 use crate::scheduler::parts::{Agents, Ports, Store};
@@ -30,17 +31,27 @@ pub(crate) fn adopt(
         agents,
         restored: &store.restored.clone().unwrap_or_default(),
         workload: store.existing(name)?,
+        known: store.known_volumes(),
         now: turn.now,
     };
+    let mut copies = BTreeMap::new();
     let (instances, tasks) = match adoption {
         Adoption::Tasks(tasks) => (adopter.tasks(tasks.clone()), tasks),
-        Adoption::Volumes(ids) => {
+        Adoption::Volumes(mut ids) => {
+            copies.extend(ids.iter().filter_map(|id| adopter.copy(id)));
+            ids.retain(|id| !copies.contains_key(id));
             let id = format!("{}{}", instance_prefix(name), turn.env.uuid()).into();
-            (adopter.volumes(id, &ids).map(|it| vec![it]), Vec::new())
+            let own = (copies.is_empty() || !ids.is_empty()).then(|| adopter.volumes(id, &ids));
+            (own.into_iter().collect(), Vec::new())
         }
     };
     let refusal = |reason| Refusal::Conflict(format!("'{name}' has adopted nothing: {reason}"));
-    let instances = instances.map_err(refusal)?;
+    let instances: Vec<_> = instances.map_err(refusal)?;
+    let mounted = instances.iter().flat_map(|it| &it.group_volumes);
+    copies.extend(mounted.filter_map(|id| adopter.copy(id)));
+    for copy in copies.into_values() {
+        copy.record(store, true, turn);
+    }
     if let Some(workload) = store.edit(name) {
         make_room(workload, &instances);
         workload.restart_rollout_clock(turn.now);
@@ -98,10 +109,20 @@ struct Adopter<'a> {
     agents: &'a Agents,
     restored: &'a Restored,
     workload: &'a Workload,
+    /// The volumes that the state has.
+    known: BTreeSet<&'a VolumeId>,
     now: Timestamp,
 }
 
 impl Adopter<'_> {
+    /// Describes an unknown volume, if it is a copy of one that any version of the workload has from its group.
+    fn copy(&self, id: &VolumeId) -> Option<(VolumeId, NewCopy)> {
+        let (agent, name) = (&self.restored.volumes.get(id)?.agent, &self.workload.name);
+        let mut tasks = self.workload.revisions.values().map(|it| &it.spec.task);
+        let copy = tasks.find_map(|it| NewCopy::unknown(self.agents, agent, id, (name, it)))?;
+        Some((id.clone(), copy))
+    }
+
     /// Returns an instance for each unknown task of the workload that the request describes.
     fn tasks(&self, tasks: Vec<AdoptedTask>) -> Result<Vec<Instance>, String> {
         let mut described: BTreeMap<_, _> =
@@ -231,12 +252,22 @@ impl Adopter<'_> {
                 message: String::new(),
             });
         }
-        let volumes = if spec.is_pod() {
+        let mut volumes = if spec.is_pod() {
             self.volumes_of_pod(&spec.task, before, agent)
         } else {
             first.volumes.clone()
         };
-        if !volumes.keys().eq(spec.task.volume_paths()) {
+        let shared = spec
+            .task
+            .group_volumes()
+            .map(|it| volumes.remove(&it.folder.path));
+        let shared: Option<BTreeSet<_>> = shared.collect();
+        let group_volumes = shared.filter(|_| volumes.keys().eq(spec.task.volume_paths()));
+        let group_volumes = group_volumes.ok_or_else(|| differs("other volumes"))?;
+        if group_volumes
+            .iter()
+            .any(|id| !self.known.contains(id) && self.copy(id).is_none())
+        {
             return Err(differs("other volumes"));
         }
         let is_own = |volume: &VolumeId| {
@@ -252,6 +283,7 @@ impl Adopter<'_> {
             launches,
             ports,
             volumes,
+            group_volumes,
             // So its ports lead to it from the first moment.
             phase: Phase::Running,
             started: Some(self.now),

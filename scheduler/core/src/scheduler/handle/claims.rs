@@ -16,6 +16,7 @@ use crate::scheduler::parts::{
     Agents, Failures, KnownAgent, ListState, OpenClaims, Ports, Routers, Settings, Store, Volumes,
 };
 use crate::scheduler::situation::fit::{Fit, growth};
+use crate::scheduler::situation::site;
 use crate::spec::{HostPort, Operator, Resources, Task};
 use crate::state::{Agent, Obstacle, Revision};
 use crate::{InstanceId, Timestamp};
@@ -94,6 +95,9 @@ impl Claimer<'_> {
         };
         let mut placing =
             Placing::new(workload, revision, |it| agents.is_draining(it), &reputation);
+        let is_sound = |agent: &AgentId| reputation(agent).failures == 0;
+        let only = site::agents_for(self.store, agents, workload, task, is_sound);
+        placing.constraints.confine(only);
         let able: Vec<_> = agents
             .all_usable()
             .filter(|it| self.can_run(revision, it))
@@ -119,6 +123,14 @@ impl Claimer<'_> {
         let best = allowed.iter().map(|it| rank(it)).min()?;
 
         let mut claim = self.claim(needs_of(task), count, launches == 0 || plan.is_delayed);
+        // The first launch creates the group's volumes, and so decides about the agent of the others.
+        let missing = site::missing_megabytes(self.store, &workload.name, task);
+        if missing > 0.0 {
+            claim.needs += &[("disk", Scalar::round(missing))]
+                .into_iter()
+                .collect::<Quantities>();
+            claim.count = 1;
+        }
         let ids: BTreeSet<_> = allowed.iter().map(|it| &it.id).collect();
         claim.agents = AgentSet::of(
             agents

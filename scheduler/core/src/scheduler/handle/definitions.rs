@@ -134,7 +134,8 @@ fn remove(store: &mut Store, name: &Name, destroys_volumes: bool, turn: &mut Tur
     workload.finished.clear();
     let workload = workload.clone();
     for instance in workload.instances.values() {
-        let wipes = destroys_volumes && !instance.volumes.is_empty();
+        let wipes =
+            (destroys_volumes && !instance.volumes.is_empty()) || instance.has_only_placeholder();
         let reason = StopReason::Removed { wipes };
         stops::stop(store, &workload, instance, &reason, turn);
     }

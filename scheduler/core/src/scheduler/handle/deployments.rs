@@ -31,6 +31,7 @@ impl Deployer<'_> {
         admission.check_proxy_changes(&changes)?;
         let edits = admission.check(changes, turn.now)?;
         admission.check_networks(&edits)?;
+        admission.check_group_volumes(&edits)?;
         admission.check_publishing(&edits)?;
         admission.check_job_order(&edits)?;
         let locks = edits.locks(self.store);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use messages::v1::TaskState;
 use model::task_state::TaskStateExt as _;
 
-use super::runs;
+use super::{group_volumes, runs};
 use crate::Timestamp;
 use crate::plan::{STABLE_UPTIME, delay_after_end};
 use crate::scheduler::Turn;
@@ -118,6 +118,9 @@ impl<'a> TaskEnd<'a> {
         if idle.volumes.is_empty() {
             store.remove_instance(name, &idle);
         }
+        if self.has_not_started() {
+            group_volumes::task_not_started(store, self.workload, instance);
+        }
         turn.publish_task(name, idle, self.update.state, self.update.message.clone());
         let Some(workload) = store.edit(name) else {
             return;
@@ -149,10 +152,7 @@ impl<'a> TaskEnd<'a> {
         let mut idle = self.instance.clone();
         (idle.phase, idle.unreachable_since) = (Phase::Idle, None);
         // A new volume that certainly no task has seen need not bind its instance to this agent.
-        if let LaunchStage::NotForwarded | LaunchStage::DiskFull | LaunchStage::NotStarted =
-            self.update.stage
-            && !idle.has_data
-        {
+        if self.has_not_started() && !idle.has_data {
             idle.goal = Goal::Wipe;
         }
         idle.has_data |= self.cause == EndCause::Finished;
@@ -219,6 +219,12 @@ impl<'a> TaskEnd<'a> {
             }
             EndCause::Lost | EndCause::Failed => runs.fail(job, attempt, reason.to_owned(), now),
         }
+    }
+
+    /// Returns whether the task has certainly not started.
+    fn has_not_started(&self) -> bool {
+        use LaunchStage::{DiskFull, NotForwarded, NotStarted};
+        matches!(self.update.stage, NotForwarded | DiskFull | NotStarted)
     }
 
     /// Returns whether a job's attempt has succeeded, or an instance with `restart: on-failure` has done its work.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use messages::v1::TaskState;
 
-use super::restore;
+use super::{group_volumes, restore};
 use crate::placement::{
     Allotment, Room, TaskParts, Variables, member_variables, task_group, task_info, variable_name,
 };
@@ -17,7 +17,7 @@ use crate::spec::{PodContainer, Spec, variable_prefix};
 use crate::state::{
     Agent, ContainerTask, Health, Instance, Revision, Run, Shortage, Workload, authority,
 };
-use crate::{Name, Timestamp, proxy};
+use crate::{Name, Timestamp, VolumeId, proxy};
 
 pub(crate) struct Launcher<'a> {
     pub(super) store: &'a mut Store,
@@ -57,7 +57,7 @@ impl<'a> Launcher<'a> {
         turn: &mut Turn<'_, '_>,
     ) -> Result<(), Shortage> {
         self.check_reach(name, &revision.spec, &room.agent)?;
-        let allotment = room.take(&revision.spec, &BTreeMap::new(), turn.env)?;
+        let allotment = self.take(name, &revision.spec, &BTreeMap::new(), room, turn)?;
         let mut instance = Instance::default();
         if let Launch::Run(number) = launch {
             instance.run = Some(*number);
@@ -84,7 +84,7 @@ impl<'a> Launcher<'a> {
         if room.grow(&revision.spec.task, &instance.volumes)? {
             return Ok(Relaunch::VolumesGrown);
         }
-        let allotment = room.take(&revision.spec, &instance.volumes, turn.env)?;
+        let allotment = self.take(name, &revision.spec, &instance.volumes, room, turn)?;
         let oldest = self
             .store
             .workload(name)
@@ -95,6 +95,22 @@ impl<'a> Launcher<'a> {
         };
         self.launch(name, revision, &instance, allotment, room, turn);
         Ok(Relaunch::Launched)
+    }
+
+    /// Takes what a task needs from an offer. `own` are the volumes that its instance has already.
+    fn take(
+        &mut self,
+        name: &Name,
+        spec: &Spec,
+        own: &BTreeMap<String, VolumeId>,
+        room: &mut Room,
+        turn: &mut Turn<'_, '_>,
+    ) -> Result<Allotment, Shortage> {
+        if spec.task.has_group_volumes() {
+            group_volumes::take(self.store, (name, spec), own, room, turn)
+        } else {
+            room.take(spec, own, turn.env)
+        }
     }
 
     /// Launches the next task of the instance `before`, with resources that were taken from `room`.
@@ -145,6 +161,7 @@ impl<'a> Launcher<'a> {
             agent: Arc::clone(&room.agent),
             ports: allotment.ports,
             volumes: allotment.volumes,
+            group_volumes: allotment.group_volumes,
             disks,
             reserved: allotment.reserved,
             volume_move: before.volume_move.clone(),

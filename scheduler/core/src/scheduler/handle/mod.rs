@@ -7,6 +7,7 @@ pub(super) mod definitions;
 pub(super) mod deployments;
 pub(super) mod drains;
 mod ends;
+mod group_volumes;
 mod health;
 pub(super) mod launches;
 pub(super) mod migrations;

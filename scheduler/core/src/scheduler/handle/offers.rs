@@ -16,13 +16,18 @@ use crate::scheduler::parts::launch_queue::REVIVE_DELAY;
 use crate::scheduler::parts::{
     Agents, Demand, Failures, KnownAgent, LaunchQueue, ListState, Settings,
 };
+use crate::scheduler::situation::fit::LIST_AGE;
+use crate::scheduler::situation::site;
 use crate::scheduler::{Effect, Timer, Turn};
 use crate::spec::Task;
-use crate::state::{Shortage, Workload};
+use crate::state::{Shortage, State, Workload};
 use crate::{Name, Timestamp};
 
 /// Time for which a job waits for room on other agents, before it tries one again on which it can't start.
 const BROKEN_AGENT_DELAY: Duration = Duration::from_secs(60);
+
+/// Time after which a launch that waits for the list of agents asks for offers again.
+const LIST_DELAY: Duration = Duration::from_millis(500);
 
 /// The offers of one batch to one role.
 struct RoleOffers<'a> {
@@ -150,8 +155,16 @@ impl<'a> RoleOffers<'a> {
             }
             unplaced.push(Launch::Again(instance.id.clone()));
         }
-        self.avoid_broken_agents(&mut placing, failures, workload, turn);
-        self.spread(launcher, &mut placing, name, demand, turn);
+        let (store, task) = (&*launcher.store, &revision.spec.task);
+        if !demand.launches.is_empty() && self.awaits_list(store, workload, task) {
+            retry_at(turn.now + LIST_DELAY, turn);
+        } else {
+            let is_sound = |agent: &AgentId| reputation(agent).failures == 0;
+            let only = site::agents_for(store, self.agents, workload, task, is_sound);
+            placing.constraints.confine(only);
+            self.avoid_broken_agents(&mut placing, failures, workload, turn);
+            self.spread(launcher, &mut placing, name, demand, turn);
+        }
 
         if let Some(waiting) = launcher.store.waiting_mut(name) {
             waiting.is_deferred = placing.is_deferred && !demand.launches.is_empty();
@@ -162,6 +175,17 @@ impl<'a> RoleOffers<'a> {
             }
         }
         demand.launches.splice(..0, unplaced.into_iter().rev());
+    }
+
+    /// Returns whether a launch would choose the agent for other sharers too, and lacks a recent list of agents for that.
+    fn awaits_list(&self, state: &State, workload: &Workload, task: &Task) -> bool {
+        let since = workload.waiting.as_ref().map(|it| it.since);
+        let is_old = match self.agents.list_state() {
+            ListState::Pending => true,
+            ListState::Available => Some(self.agents.listed() + LIST_AGE) < since,
+            ListState::Refused => false,
+        };
+        is_old && task.has_group_volumes() && state.site(workload, task).is_none()
     }
 
     /// Keeps a job off broken agents for a while. On a full cluster only those have room, so it would never claim any.

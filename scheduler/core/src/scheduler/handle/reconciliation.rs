@@ -76,7 +76,11 @@ pub(crate) fn ask_about_missing_agents(
     turn: &mut Turn<'_, '_>,
 ) {
     let missing: BTreeSet<_> = (queue.iter())
-        .filter_map(|(name, it)| Some(on_volumes(store.workloads.get(name)?, &it.launches)))
+        .filter_map(|(name, it)| {
+            let workload = store.workloads.get(name)?;
+            let site = store.site(workload, &it.revision.spec.task);
+            Some(on_volumes(workload, &it.launches).chain(site))
+        })
         .flat_map(|instances| instances.map(|it| &it.agent.id))
         .filter(|id| agents.list_state() != ListState::Available || agents.get(id).is_none())
         .collect();

@@ -14,7 +14,7 @@ use crate::event::Event;
 use crate::scheduler::parts::{Agents, KnownAgent, LaunchQueue, Presence, Session, Store};
 use crate::scheduler::update::{LaunchStage, Update};
 use crate::scheduler::{TaskRef, Turn};
-use crate::spec::Service;
+use crate::spec::{PLACEHOLDER_PATH, Service};
 use crate::state::{Instance, Obstacle, Restored, UnknownVolume, Workload, instance_of};
 
 /// Time for which unknown tasks and volumes are looked for, since their agents may be away at first.
@@ -216,16 +216,20 @@ pub(super) fn holds_up(store: &Store, service: &Workload) -> bool {
 /// appeared on a present one, only the tasks are given up. The user then decides about the volumes.
 pub(super) fn abandon(restored: &mut Restored, agents: &Agents, service: &Workload) {
     let paths = service.spec().task.volume_paths();
-    let mut volumes = restored
+    let shared = service.spec().task.group_volumes();
+    let copies = shared.filter_map(|it| restored.copy_for(&service.name.keeper_of(it.name)?));
+    let own = restored
         .volumes
         .values()
-        .filter(|it| paths.contains(&it.path));
+        .filter(|it| paths.contains(&it.path) && it.path != PLACEHOLDER_PATH);
+    let has_appeared = (own.chain(copies.filter_map(|id| restored.volumes.get(id))))
+        .any(|it| agents.active(&it.agent).is_some());
     let tasks = restored.tasks_of(&service.name);
     let lost: Vec<_> = tasks
         .filter(|it| agents.active(it.1).is_none())
         .map(|it| it.0.clone())
         .collect();
-    if lost.is_empty() || !volumes.any(|it| agents.active(&it.agent).is_some()) {
+    if lost.is_empty() || !has_appeared {
         restored.abandoned.insert(service.name.clone());
         return;
     }

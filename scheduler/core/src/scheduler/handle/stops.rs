@@ -9,7 +9,7 @@ use std::sync::Arc;
 use messages::v1::TaskState;
 
 use super::ends::TaskEnd;
-use super::{Deployer, restore};
+use super::{Deployer, group_volumes, restore};
 use crate::event::Event;
 use crate::plan::{StopReason, on_volumes};
 use crate::request::{Accepted, AfterKill, Answer, Change, Refusal};
@@ -132,10 +132,21 @@ pub(crate) fn unblock(
 ) -> Result<(), Refusal> {
     let workload = store.workloads.get(name).cloned();
     let workload = workload.ok_or_else(|| Refusal::UnknownWorkload(name.clone()))?;
-    if restore::holds_up(store, &workload)
-        && let Some(restored) = store.restored_mut()
-    {
-        restore::abandon(restored, agents, &workload);
+    if restore::holds_up(store, &workload) {
+        let sharers = store
+            .connected(&workload)
+            .into_iter()
+            .filter(|it| it.name != *name);
+        let sharers: Vec<_> = sharers
+            .filter(|it| !it.is_removed)
+            .map(|it| it.name.clone())
+            .collect();
+        if let Some(restored) = store.restored_mut() {
+            restore::abandon(restored, agents, &workload);
+            if restored.abandoned.contains(name) {
+                restored.abandoned.extend(sharers);
+            }
+        }
         return Ok(());
     }
     let launches = queue.get(name).map_or(&[][..], |it| &it.launches);
@@ -144,12 +155,13 @@ pub(crate) fn unblock(
         .filter(|it| lacks_list || agents.volume_obstacle(it).is_some())
         .chain(workload.tasks().filter(|it| it.phase == Phase::Unreachable))
         .collect();
-    if stuck.is_empty() {
+    for instance in &stuck {
+        abandon(store, &workload, instance, turn);
+    }
+    let has_shared = group_volumes::abandon(store, agents, &workload, &stuck, turn);
+    if stuck.is_empty() && !has_shared {
         let message = format!("'{name}' has no instance whose agent is away");
         return Err(Refusal::Conflict(message));
-    }
-    for instance in stuck {
-        abandon(store, &workload, instance, turn);
     }
     Ok(())
 }
@@ -161,9 +173,9 @@ pub(crate) fn destroy_volume(
     turn: &mut Turn<'_, '_>,
 ) -> Result<(), Refusal> {
     let (workload, instance) = store.find_volume(id)?;
-    if workload.uses_volumes_of(&instance) {
-        let name = &workload.name;
-        let message = match workload.spec().job() {
+    if let Some(user) = store.user_of(&workload, &instance) {
+        let name = &user.name;
+        let message = match user.spec().job() {
             Some(_) => format!("a run of '{name}' needs this volume: wait for its end, or kill it"),
             None => format!("'{name}' uses this volume: `mesos scale {name} 0` stops it"),
         };

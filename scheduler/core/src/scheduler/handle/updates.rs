@@ -5,7 +5,7 @@ use std::time::Duration;
 use messages::v1::TaskState;
 
 use super::ends::TaskEnd;
-use super::{health, pods, probes, restore};
+use super::{group_volumes, health, pods, probes, restore};
 use crate::Timestamp;
 use crate::event::Event;
 use crate::scheduler::parts::{Agents, Failures, Session, Store, Volumes};
@@ -63,6 +63,11 @@ pub(crate) fn received(
     // The master has forgotten the agent, which may still run the task.
     if update.state == TaskState::TaskUnknown && workload.needs_proof_of_end(&old) {
         update.state = TaskState::TaskUnreachable;
+    }
+
+    if let TaskState::TaskStarting | TaskState::TaskRunning | TaskState::TaskFinished = update.state
+    {
+        group_volumes::task_started(store, &workload, &old);
     }
 
     let (spec, mut new) = (workload.spec_of(&old), Instance::clone(&old));

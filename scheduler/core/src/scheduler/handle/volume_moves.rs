@@ -9,6 +9,8 @@
 //!
 //! An instance has one set of volumes at any time, and exchanges them in one write while it has no task. So it never
 //! runs twice, nor on a part of its data. A lease that expires deletes nothing.
+//!
+//! The copies of a group's volumes and the instances of their sharers move together: each step is taken for all of them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +19,7 @@ use std::time::Duration;
 use model::AgentId;
 
 use super::{stops, volumes};
-use crate::placement::{Constraints, Room, shortage, volume_of};
+use crate::placement::{Allotment, Constraints, Room, shortage, volume_of};
 use crate::plan::StopReason;
 use crate::request::{MoveStep, Refusal};
 use crate::scheduler::parts::{Agents, ListState, Presence, Settings, Store, Volumes};
@@ -25,7 +27,7 @@ use crate::scheduler::situation::fit::{Fit, lacking};
 use crate::scheduler::turn::Timers;
 use crate::scheduler::{Timer, Turn};
 use crate::state::{
-    Goal, Instance, MoveStage, Phase, VolumeCopy, VolumeMove, Workload, instance_prefix,
+    Goal, Instance, MoveStage, Phase, Shortage, VolumeCopy, VolumeMove, Workload, instance_prefix,
 };
 use crate::{InstanceId, MoveId, Name, Timestamp, VolumeId};
 
@@ -36,6 +38,9 @@ const ROOM_TIMEOUT: Duration = Duration::from_secs(20);
 /// Number of task IDs that a move skips. A state from before the move may be restored, and must not give a task on the
 /// old copy the ID of one on the destination.
 const SKIPPED_LAUNCHES: u32 = 10_000;
+
+/// An instance that moves, with its workload.
+type Moving = (Arc<Workload>, Instance);
 
 pub(crate) struct VolumeMover<'a> {
     pub(crate) store: &'a mut Store,
@@ -53,69 +58,120 @@ impl VolumeMover<'_> {
         turn: &mut Turn<'_, '_>,
     ) -> Result<(), Refusal> {
         let (workload, instance) = self.store.find_volume(volume)?;
-        match step {
-            MoveStep::Begin(to) => self.begin(&workload, &instance, to, turn)?,
-            MoveStep::Renew(id) => _ = live_move(&instance, &id)?,
-            MoveStep::Stop(id) => self.stop(&workload, &instance, &id, turn)?,
-            MoveStep::Finish(id) => return self.finish(&workload, &instance, &id, turn),
+        let moving = owned(self.store.moving_with(&workload, &instance));
+        let renewed = match step {
+            MoveStep::Begin(to) => self.begin(&workload, &instance, &to, turn)?,
+            MoveStep::Renew(id) => check_live(&moving, &id).map(|()| moving)?,
+            MoveStep::Stop(id) => {
+                self.check_complete(&workload, &instance, &moving, &id)?;
+                for (workload, instance) in &moving {
+                    self.stop(workload, instance, turn);
+                }
+                moving
+            }
+            MoveStep::Finish(id) => {
+                self.check_complete(&workload, &instance, &moving, &id)?;
+                return self.finish(&moving, turn);
+            }
             MoveStep::Cancel(id) => {
                 let own = instance.volume_move.as_ref();
                 if own.is_some_and(|own| id.is_none_or(|id| id == own.id)) {
-                    self.cancel(&workload.name, &instance, turn.now);
+                    self.cancel(&moving, turn.now);
                 }
                 return Ok(());
             }
+        };
+        for (workload, instance) in &renewed {
+            renew_lease(&mut turn.timers, &workload.name, &instance.id, turn.now);
         }
-        renew_lease(&mut turn.timers, &workload.name, &instance.id, turn.now);
         Ok(())
     }
 
-    /// Begins a move, in place of an earlier one. So data is only ever copied into volumes that no task has had.
+    /// Begins a move, in place of an earlier one. So data is only ever copied into volumes that no task has had. Returns
+    /// the instances that move.
     fn begin(
         &mut self,
-        workload: &Workload,
+        workload: &Arc<Workload>,
         instance: &Instance,
-        to: AgentId,
+        to: &AgentId,
         turn: &mut Turn<'_, '_>,
-    ) -> Result<(), Refusal> {
-        let (name, task) = (&workload.name, &workload.spec().task);
-        let has_use = !workload.is_removed
-            && !instance.is_abandoned
-            && instance.volumes.keys().eq(task.volume_paths());
-        if !has_use {
-            return Err(conflict(format!(
-                "'{name}' no longer uses this volume. `mesos volumes export` copies its data"
-            )));
+    ) -> Result<Vec<Moving>, Refusal> {
+        let bound = owned(self.store.bound_to(workload, instance));
+        if let Some((other, _)) = bound.iter().find(|(workload, it)| !has_use(workload, it)) {
+            return Err(conflict(if other.name == workload.name {
+                let name = workload
+                    .name
+                    .kept_volume()
+                    .unwrap_or(workload.name.as_str());
+                format!(
+                    "'{name}' no longer uses this volume. `mesos volumes export` copies its data"
+                )
+            } else {
+                format!(
+                    "'{}' is giving up its volumes: wait until its deployment has ended",
+                    other.name
+                )
+            }));
         }
-        if to == instance.agent.id {
+        if *to == instance.agent.id {
             let host = &instance.agent.host;
             return Err(conflict(format!("the volume is on {host} already")));
         }
-        self.cancel(name, instance, turn.now);
         let begun = VolumeMove {
             id: turn.env.uuid().to_string().into(),
-            to,
+            to: to.clone(),
             since: turn.now,
             stage: MoveStage::Preparing,
             copy: None,
         };
-        let begin = |it: &mut Instance| it.volume_move = Some(Box::new(begun));
-        self.store.edit_instance(name, &instance.id, begin);
+        for (workload, instance) in &bound {
+            self.cancel(&self.move_of(&workload.name, &instance.id), turn.now);
+        }
+        for (workload, instance) in &bound {
+            let begin = |it: &mut Instance| it.volume_move = Some(Box::new(begun.clone()));
+            self.store
+                .edit_instance(&workload.name, &instance.id, begin);
+        }
         self.agents.expire_list(turn.now);
         self.volumes.ask_for_offers();
-        Ok(())
+        Ok(bound)
     }
 
-    fn stop(
-        &mut self,
-        workload: &Workload,
+    /// Returns the instances of the move of the instance with this ID.
+    fn move_of(&self, name: &Name, id: &InstanceId) -> Vec<Moving> {
+        let workload = self.store.workloads.get(name);
+        let found = workload.and_then(|it| Some(self.store.moving_with(it, it.instances.get(id)?)));
+        owned(found.unwrap_or_default())
+    }
+
+    /// Checks that a move has its new volumes, and leaves nothing behind that a deployment has added meanwhile.
+    fn check_complete(
+        &self,
+        workload: &Arc<Workload>,
         instance: &Instance,
+        moving: &[Moving],
         id: &MoveId,
-        turn: &mut Turn<'_, '_>,
     ) -> Result<(), Refusal> {
-        if live_move(instance, id)?.copy.is_none() {
+        check_live(moving, id)?;
+        if moving.iter().any(|(_, it)| it.unfinished_copy().is_none()) {
             return Err(conflict("the new volumes don't exist yet"));
         }
+        let is_left = |it: &Instance| it.volume_move.as_ref().is_none_or(|it| it.id != *id);
+        match self
+            .store
+            .bound_to(workload, instance)
+            .iter()
+            .find(|it| is_left(it.1))
+        {
+            Some((other, left)) => Err(conflict(format!(
+                "{} has joined these volumes since the move began. Begin it again",
+                other.name_of(left)
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    fn stop(&mut self, workload: &Workload, instance: &Instance, turn: &mut Turn<'_, '_>) {
         let reason = match workload.spec().job() {
             None => Some(StopReason::VolumesMove),
             // Any other run would fail, so the move waits for its end.
@@ -128,69 +184,83 @@ impl VolumeMover<'_> {
         self.edit(&workload.name, &instance.id, |it| {
             it.stage = MoveStage::Copying;
         });
-        Ok(())
     }
 
-    fn finish(
-        &mut self,
-        workload: &Workload,
-        instance: &Instance,
-        id: &MoveId,
-        turn: &mut Turn<'_, '_>,
-    ) -> Result<(), Refusal> {
-        let is_stopped = instance.is_being_copied() && instance.phase == Phase::Idle;
-        let copy = live_move(instance, id)?.copy.clone().filter(|_| is_stopped);
-        let copy = copy.ok_or_else(|| conflict("the instance has not stopped yet"))?;
-        let (name, uuid) = (&workload.name, turn.env.uuid());
-        let old_id = format!("{}{uuid}", instance_prefix(name));
-        let old = Instance {
-            task_id: format!("{old_id}._app.0").into(),
-            id: old_id.into(),
-            is_abandoned: true,
-            is_old_copy: true,
-            has_data: true,
-            volume_move: None,
-            run: None,
-            containers: Vec::new(),
-            ..instance.clone()
-        };
-        let moved = Instance {
-            agent: copy.agent,
-            volumes: copy.volumes,
-            disks: copy.disks,
-            reserved: copy.reserved,
-            has_data: true,
-            // Earlier lists of agents may lack the new volumes.
-            staged: turn.now,
-            launches: instance.launches.saturating_add(SKIPPED_LAUNCHES),
-            volume_move: None,
-            ..instance.clone()
-        };
-        self.resume_rollout(name, instance, turn.now);
-        self.store.put_instance(name, old);
-        self.store.put_instance(name, moved);
-        Ok(())
-    }
-
-    fn cancel(&mut self, name: &Name, instance: &Instance, now: Timestamp) {
-        self.resume_rollout(name, instance, now);
-        if let Some(copy) = instance.unfinished_copy() {
-            volumes::discard(self.store, self.volumes, &copy.agent, &copy.volumes, now);
+    fn finish(&mut self, moving: &[Moving], turn: &mut Turn<'_, '_>) -> Result<(), Refusal> {
+        let is_stopped =
+            |(workload, it): &Moving| it.is_being_copied() && self.store.is_at_rest(workload, it);
+        if !moving.iter().all(is_stopped) {
+            return Err(conflict("the instance has not stopped yet"));
         }
-        (self.store).edit_instance(name, &instance.id, |it| it.volume_move = None);
+        let new_ids: BTreeMap<_, _> = moving
+            .iter()
+            .flat_map(|(_, it)| it.copied_volumes())
+            .collect();
+        for (workload, instance) in moving {
+            let Some(copy) = instance.unfinished_copy().cloned() else {
+                continue;
+            };
+            let (name, uuid) = (&workload.name, turn.env.uuid());
+            let old_id = format!("{}{uuid}", instance_prefix(name));
+            let mut old = Instance {
+                task_id: format!("{old_id}._app.0").into(),
+                id: old_id.into(),
+                is_abandoned: true,
+                is_old_copy: true,
+                has_data: true,
+                volume_move: None,
+                run: None,
+                containers: Vec::new(),
+                ..instance.clone()
+            };
+            if old.has_only_placeholder() {
+                old.goal = Goal::Wipe;
+            }
+            let mounted = instance
+                .group_volumes
+                .iter()
+                .filter_map(|id| new_ids.get(id));
+            let moved = Instance {
+                agent: copy.agent,
+                volumes: copy.volumes,
+                group_volumes: mounted.map(|&id| id.clone()).collect(),
+                disks: copy.disks,
+                reserved: copy.reserved,
+                has_data: true,
+                // Earlier lists of agents may lack the new volumes.
+                staged: turn.now,
+                launches: instance.launches.saturating_add(SKIPPED_LAUNCHES),
+                volume_move: None,
+                ..instance.clone()
+            };
+            self.resume_rollout(name, instance, turn.now);
+            self.store.put_instance(name, old);
+            self.store.put_instance(name, moved);
+        }
+        Ok(())
     }
 
-    /// Lets an instance run again whose lease has expired.
+    fn cancel(&mut self, moving: &[Moving], now: Timestamp) {
+        for (workload, instance) in moving {
+            self.resume_rollout(&workload.name, instance, now);
+            if let Some(copy) = instance.unfinished_copy() {
+                volumes::discard(self.store, self.volumes, &copy.agent, &copy.volumes, now);
+            }
+            (self.store).edit_instance(&workload.name, &instance.id, |it| it.volume_move = None);
+        }
+    }
+
+    /// Lets the instances of a move run again, when the lease of one of them has expired.
     pub(crate) fn expire(&mut self, name: &Name, id: &InstanceId, now: Timestamp) {
-        let workload = self.store.workloads.get(name);
-        let Some(instance) = workload.and_then(|it| it.instances.get(id)).cloned() else {
-            return;
-        };
-        if instance.unfinished_copy().is_some() {
-            self.resume_rollout(name, &instance, now);
-            self.edit(name, id, |it| it.stage = MoveStage::Interrupted);
-        } else if instance.volume_move.is_some() {
-            self.cancel(name, &instance, now);
+        let moving = self.move_of(name, id);
+        if moving.iter().any(|(_, it)| it.unfinished_copy().is_none()) {
+            return self.cancel(&moving, now);
+        }
+        for (workload, instance) in &moving {
+            self.resume_rollout(&workload.name, instance, now);
+            self.edit(&workload.name, &instance.id, |it| {
+                it.stage = MoveStage::Interrupted
+            });
         }
     }
 
@@ -272,7 +342,7 @@ impl VolumeMover<'_> {
                     && constraints(&workload, &instance).allow(&room.agent)
             };
             if let Some(room) = rooms.iter_mut().find(is_suitable)
-                && let Ok(taken) = room.take(workload.spec(), &BTreeMap::new(), turn.env)
+                && let Ok(taken) = take_new_volumes(room, &workload, &instance, turn)
             {
                 let copy = VolumeCopy {
                     agent: Arc::clone(&room.agent),
@@ -309,18 +379,55 @@ pub(super) fn forget_all(store: &mut Store) {
     }
 }
 
-/// Returns the instance's move with this ID, unless that has ended.
-fn live_move<'a>(instance: &'a Instance, id: &MoveId) -> Result<&'a VolumeMove, Refusal> {
-    let own = instance.volume_move.as_deref().filter(|it| it.id == *id);
-    let own = own.ok_or_else(|| conflict("the move was cancelled, or begun again"))?;
-    match &own.stage {
-        MoveStage::Preparing | MoveStage::Copying => Ok(own),
+fn owned(found: Vec<(&Arc<Workload>, &Instance)>) -> Vec<Moving> {
+    let own = |(workload, instance): (_, &Instance)| (Arc::clone(workload), instance.clone());
+    found.into_iter().map(own).collect()
+}
+
+/// Returns whether the volumes of an instance are those that the next tasks get.
+fn has_use(workload: &Workload, instance: &Instance) -> bool {
+    if workload.is_keeper() {
+        return workload
+            .current_copy()
+            .is_some_and(|it| it.id == instance.id);
+    }
+    let paths = workload.spec().task.volume_paths();
+    !workload.is_removed && !instance.is_abandoned && instance.volumes.keys().eq(paths)
+}
+
+/// Creates empty volumes like those of an instance, and reserves its resources with them.
+fn take_new_volumes(
+    room: &mut Room,
+    workload: &Workload,
+    instance: &Instance,
+    turn: &mut Turn<'_, '_>,
+) -> Result<Allotment, Shortage> {
+    if workload.is_keeper() {
+        room.create_copy(&workload.name, &workload.spec_of(instance).task, turn.env)
+    } else if workload.spec().task.has_persistent_volumes() {
+        room.take(workload.spec(), &BTreeMap::new(), turn.env)
+    } else {
+        Err(Shortage::Volume)
+    }
+}
+
+/// Checks that the move with this ID has not ended.
+fn check_live(moving: &[Moving], id: &MoveId) -> Result<(), Refusal> {
+    let mut moves = moving
+        .iter()
+        .filter_map(|(_, it)| it.volume_move.as_deref())
+        .peekable();
+    if moves.peek().is_none_or(|it| it.id != *id) {
+        return Err(conflict("the move was cancelled, or begun again"));
+    }
+    moves.try_for_each(|it| match &it.stage {
+        MoveStage::Preparing | MoveStage::Copying => Ok(()),
         MoveStage::Refused(reason) => Err(conflict(reason)),
         MoveStage::Interrupted => Err(conflict(format!(
             "the scheduler did not hear of the move for {} seconds, and has ended it",
             MOVE_LEASE.as_secs()
         ))),
-    }
+    })
 }
 
 /// Returns the constraints on the place of an instance, given where the others are or are going.

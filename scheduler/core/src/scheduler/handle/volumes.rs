@@ -17,8 +17,8 @@ use crate::plan::StopReason;
 use crate::scheduler::Turn;
 use crate::scheduler::parts::volumes::excess;
 use crate::scheduler::parts::{Agents, ListState, Settings, Store, Volumes};
-use crate::spec::Service;
-use crate::state::{Agent, DiscardedVolume, Goal, Instance, Phase};
+use crate::spec::{PLACEHOLDER_PATH, Service};
+use crate::state::{Agent, DiscardedVolume, Goal, Instance, Phase, Workload};
 use crate::{Name, Timestamp, VolumeId};
 
 /// Time for which a destroyed volume must stay away. The master shows the result of an operation
@@ -57,10 +57,13 @@ impl VolumeHandler<'_> {
             let was_never_created = !instance.has_data
                 && !workload.spec().service().is_some_and(Service::is_singleton)
                 && agents.listed() > instance.staged
-                && agents.was_replaced(&instance.agent);
+                && agents.was_replaced(&instance.agent)
+                && !self.store.is_mounted(&workload, &instance);
             if (was_never_created || gone.contains(&instance.agent.id)) && !instance.is_abandoned {
                 stops::abandon(self.store, &workload, &instance, turn);
-            } else if was_never_used(&instance) && self.agents.lacks_volumes_of(&instance) {
+            } else if self.is_dispensable(&workload, &instance)
+                && agents.lacks_volumes_of(&instance)
+            {
                 stops::stop(self.store, &workload, &instance, &StopReason::Wiped, turn);
             }
         }
@@ -86,7 +89,7 @@ impl VolumeHandler<'_> {
                         && room.role == role
                         && !instance.volumes.values().all(|id| room.has_volume(id))
                 };
-                if was_never_used(&instance) && rooms.iter().any(is_absent) {
+                if self.was_never_used(&workload, &instance) && rooms.iter().any(is_absent) {
                     stops::abandon(self.store, &workload, &instance, turn);
                 }
             }
@@ -106,6 +109,35 @@ impl VolumeHandler<'_> {
         self.release_old_copies(rooms);
     }
 
+    /// Returns whether an instance's only launch has ended without a sign of its start, so that its volumes may not exist.
+    fn was_never_used(&self, workload: &Workload, instance: &Instance) -> bool {
+        !instance.has_data && !instance.is_abandoned && self.store.is_at_rest(workload, instance)
+    }
+
+    /// Returns whether no data is lost with an instance's volumes.
+    fn is_dispensable(&self, workload: &Workload, instance: &Instance) -> bool {
+        self.was_never_used(workload, instance)
+            || (instance.phase == Phase::Idle && instance.has_only_placeholder())
+    }
+
+    /// Discards the placeholders that a restored state doesn't know, once no task has them. That frees their reservations.
+    pub(crate) fn discard_unknown_placeholders(&mut self, now: Timestamp) {
+        let Some(restored) = self.store.restored.clone() else {
+            return;
+        };
+        for (id, volume) in &restored.volumes {
+            let is_unused =
+                volume.path == PLACEHOLDER_PATH && self.agents.shows_unused(&volume.agent, id);
+            if let Some(known) = self.agents.get(&volume.agent).filter(|_| is_unused) {
+                let ids = [(volume.path.clone(), id.clone())].into();
+                discard(self.store, self.volumes, &known.agent, &ids, now);
+                if let Some(restored) = self.store.restored_mut() {
+                    restored.volumes.remove(id);
+                }
+            }
+        }
+    }
+
     /// Moves instances to the agents that had their volumes at `time`.
     fn follow_volumes(&mut self, seen: &Sightings<'_>, time: Timestamp, turn: &mut Turn<'_, '_>) {
         for (workload, instance) in self.volumes.unused(self.store) {
@@ -116,7 +148,16 @@ impl VolumeHandler<'_> {
             if agent.host != instance.agent.host && self.agents.may_have_volumes_of(&instance) {
                 continue;
             }
-            let has_returned = instance.is_abandoned && instance.has_data && !instance.is_old_copy;
+            // The master offers a group's volume also while a task that was given up still runs on it.
+            let is_free = |id| {
+                self.agents.listed() > instance.staged && self.agents.shows_unused(&agent.id, id)
+            };
+            let stays_abandoned = instance.is_abandoned
+                && (instance.is_old_copy
+                    || (workload.is_keeper()
+                        && (!instance.volumes.values().all(is_free)
+                            || self.store.is_bound_elsewhere(&workload, &agent.id))));
+            let has_returned = instance.is_abandoned && instance.has_data && !stays_abandoned;
             if agent.id == instance.agent.id && !has_returned {
                 continue;
             }
@@ -128,13 +169,13 @@ impl VolumeHandler<'_> {
             }
             // Another instance may have newer data by now, so this one becomes the spare that starts last.
             if instance.is_abandoned
-                && !instance.is_old_copy
+                && !stays_abandoned
                 && let Some(service) = self.store.edit(&workload.name)
             {
                 service.spares.insert(0, instance.id.clone());
             }
             let follow =
-                |it: &mut Instance| (it.agent, it.is_abandoned) = (agent.clone(), it.is_old_copy);
+                |it: &mut Instance| (it.agent, it.is_abandoned) = (agent.clone(), stays_abandoned);
             self.store
                 .edit_instance(&workload.name, &instance.id, follow);
         }
@@ -222,10 +263,11 @@ impl<'a> Sightings<'a> {
 
 /// Drops the wiped instances whose tasks have ended, and lists their volumes for destruction.
 pub(crate) fn discard_wiped(store: &mut Store, volumes: &mut Volumes, name: &Name, now: Timestamp) {
-    let workload = store.workloads.get(name).into_iter();
-    let instances = workload.flat_map(|it| it.instances.values());
-    let is_wiped = |it: &&Arc<Instance>| it.phase == Phase::Idle && it.goal == Goal::Wipe;
-    let instances = instances.filter(is_wiped).cloned();
+    let Some(workload) = store.workloads.get(name) else {
+        return;
+    };
+    let is_wiped = |it: &&Arc<Instance>| it.goal == Goal::Wipe && store.is_at_rest(workload, it);
+    let instances = workload.instances.values().filter(is_wiped).cloned();
     for instance in instances.collect::<Vec<_>>() {
         discard(store, volumes, &instance.agent, &instance.volumes, now);
         if let Some(copy) = instance.unfinished_copy() {
@@ -253,9 +295,4 @@ pub(super) fn discard(
         store.discarded_mut().insert(id.clone(), volume);
         volumes.seek(id.clone());
     }
-}
-
-/// Returns whether an instance's only launch has ended without a sign of its start, so that its volumes may not exist.
-fn was_never_used(instance: &Instance) -> bool {
-    instance.phase == Phase::Idle && !instance.has_data && !instance.is_abandoned
 }

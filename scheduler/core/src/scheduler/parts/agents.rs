@@ -148,6 +148,12 @@ impl Agents {
         self.listed > instance.staged && instance.volumes.values().any(is_missing)
     }
 
+    /// Returns whether the list says that no task uses a volume on this agent.
+    pub(crate) fn shows_unused(&self, agent: &AgentId, volume: &VolumeId) -> bool {
+        let resources = self.active(agent).and_then(|it| it.resources.as_ref());
+        resources.is_some_and(|it| !it.used_volumes.contains(volume))
+    }
+
     /// Returns why an instance without a task can't be launched on its volumes.
     pub(crate) fn volume_obstacle(&self, instance: &Instance) -> Option<Obstacle> {
         let host = instance.agent.host.clone();

@@ -8,6 +8,7 @@ use model::resources::Resource;
 use model::{Resources, Role, abilities};
 use runtime_core::Pid;
 
+use crate::VolumeId;
 use crate::placement::{shortage, volume_of};
 use crate::spec::Task;
 use crate::state::{Agent, NetworkSupport};
@@ -39,6 +40,8 @@ pub(crate) struct AgentResources {
     pub(crate) total: Resources,
     /// Those that no task uses, and that are not reserved with a volume.
     pub(crate) free: Resources,
+    /// The IDs of the volumes that tasks use.
+    pub(crate) used_volumes: BTreeSet<VolumeId>,
 }
 
 impl KnownAgent {
@@ -66,7 +69,16 @@ impl KnownAgent {
             let mut used = Resources::from_proto_lossy(&listed.allocated_resources);
             used.unallocate();
             let free = (total.clone() - &used).filter(|it| volume_of(it).is_none());
-            Arc::new(AgentResources { total, free })
+            let used_volumes = used
+                .iter()
+                .filter_map(Resource::persistence_id)
+                .map(VolumeId::from)
+                .collect();
+            Arc::new(AgentResources {
+                total,
+                free,
+                used_volumes,
+            })
         });
         Some(Self {
             agent: Arc::new(Agent {

@@ -10,6 +10,7 @@ use model::Role;
 use crate::Name;
 use crate::proxy::ProxyConfig;
 use crate::scheduler::Changed;
+use crate::spec::Task;
 use crate::state::{State, Workload};
 
 /// The settings of the decision core.
@@ -61,7 +62,8 @@ impl Config {
     }
 
     fn role_of_volumes(&self, workload: &Workload) -> Option<Role> {
-        let disk = workload.volume_holders().next()?.disks.values().next();
+        let holder = workload.current_copy().or(workload.volume_holders().next());
+        let disk = holder?.disks.values().next();
         // The releases that stored no disks had one role.
         let stored = disk.and_then(|it| Role::parse(&it.role).ok());
         Some(stored.unwrap_or_else(|| self.role.clone()))
@@ -108,8 +110,17 @@ impl Settings {
 
     /// Returns the role of a workload's next tasks. A service with volumes keeps the role of the volumes.
     pub(crate) fn role_of(&self, state: &State, name: &Name) -> Role {
-        let workload = state.workloads.get(name).filter(|_| self.roles.len() > 1);
-        let kept = workload.and_then(|it| self.config.role_of_volumes(it));
+        let task = state.workloads.get(name).map(|it| &it.serving().spec.task);
+        self.role_for(state, name, task)
+    }
+
+    /// Returns the role that a workload would have with this task, whose group's volumes may have an earlier one.
+    pub(crate) fn role_for(&self, state: &State, name: &Name, task: Option<&Task>) -> Role {
+        let shared = task.into_iter().flat_map(Task::group_volumes);
+        let keepers = shared.filter_map(|it| state.keeper(name, it.name));
+        let owners = state.workloads.get(name).into_iter().chain(keepers);
+        let kept = (owners.filter(|_| self.roles.len() > 1))
+            .find_map(|it| self.config.role_of_volumes(it));
         kept.unwrap_or_else(|| self.group_role(name).unwrap_or(&self.config.role).clone())
     }
 

@@ -15,7 +15,7 @@ use crate::spec::{Operator, Resources, Task};
 use crate::state::{Instance, Phase, Revision, Shortage, Stage, Workload};
 
 /// Time before a rollout from which a list of agents is recent enough to stop instances by it.
-const LIST_AGE: Duration = Duration::from_secs(10);
+pub(crate) const LIST_AGE: Duration = Duration::from_secs(10);
 
 /// Maximum number of attributes that a message lists.
 const MAX_NAMED_ATTRIBUTES: usize = 20;
@@ -51,7 +51,7 @@ impl<'a> Fit<'a> {
             if old.config == target.config {
                 return Successor::Fits;
             }
-            let (misfit, is_known) = if old.volumes.is_empty() {
+            let (misfit, is_known) = if old.volumes.is_empty() || !task.has_persistent_volumes() {
                 (
                     fits_nowhere.clone(),
                     fits_nowhere.is_none() && *fits_somewhere,
@@ -228,6 +228,7 @@ impl<'a> Fit<'a> {
     ) -> impl Iterator<Item = &'a Instance> {
         let (task, all) = (&next.spec.task, self.workload.tasks());
         all.filter(|it| it.run.is_none() && it.keeps_volumes() && it.config != next.config)
+            .filter(|_| task.has_persistent_volumes())
             .filter(|it| self.why_not_at_volumes(it, task).is_none())
             .filter(|it| self.why_outgrows_quota(it, task).is_none())
     }

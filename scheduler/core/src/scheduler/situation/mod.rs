@@ -1,6 +1,7 @@
 //! Gathers the input of a workload's plan from the parts of the state. It changes nothing.
 
 pub(super) mod fit;
+pub(super) mod site;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,12 +34,20 @@ pub(super) fn gather<'a>(
     let obstacles = idle.filter_map(|it| Some((&it.id, agents.volume_obstacle(it)?)));
     let used = store.used_ports(store.used_by(name));
     let group = workload.is_member().then(|| name.group()).flatten();
+    let (site, mut successors) = (site::gather(store, agents, workload), fit.successors());
+    for old in workload
+        .tasks()
+        .filter(|it| it.config != workload.serving().config)
+    {
+        successors.extend(site.against_successor(old).map(|it| (&old.id, it)));
+    }
     Situation {
         wait: wait.or_else(|| new_used_service(store, workload).map(Wait::For)),
         agents: count_agents(agents, workload),
         draining: select(&|it| agents.is_draining(&it.agent.id)),
         unconfirmed: select(&|it| store.has_unconfirmed_task(it)),
-        successors: fit.successors(),
+        successors,
+        site,
         volume_obstacles: obstacles.collect(),
         unknown: unknown(store, workload, session, agents, now),
         ports: PortFacts {

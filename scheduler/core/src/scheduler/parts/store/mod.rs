@@ -167,7 +167,9 @@ impl Store {
         let name = workload.name.clone();
         self.release_service_ports(&name);
         self.index_definition(&workload);
-        self.state.workloads.insert(name.clone(), workload.into());
+        if let Some(old) = self.state.workloads.insert(name.clone(), workload.into()) {
+            self.changes.extend(of_group_volumes(&old));
+        }
         self.edit(&name);
         self.changes.insert(Changed::Progress(name));
     }
@@ -285,6 +287,9 @@ impl Store {
             if new.is_some_and(|new| new.used_ports != old.used_ports) {
                 self.changes.insert(Changed::UsedPorts(name.clone()));
             }
+            let both = new.into_iter().chain([&old]);
+            self.changes
+                .extend(both.filter_map(|it| of_group_volumes(it)));
             self.changes.insert(Changed::Workload(name));
         }
         mem::take(&mut self.changes)
@@ -310,6 +315,12 @@ fn progress(workload: &Workload) -> impl PartialEq {
         &workload.deployment,
         runs,
     )
+}
+
+/// Returns what a change of a keeper or a sharer means for the others in its group.
+fn of_group_volumes(workload: &Workload) -> Option<Changed> {
+    workload.volume_names().first()?;
+    workload.name.group().map(Changed::GroupVolumes)
 }
 
 fn unknown(name: &Name) -> Refusal {

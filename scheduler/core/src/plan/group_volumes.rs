@@ -1,0 +1,105 @@
+//! The launches of a task with volumes of its group, and the end of placeholders.
+
+use std::collections::BTreeSet;
+
+use super::{Launch, Plan, StopReason};
+use crate::Name;
+use crate::state::{Instance, Obstacle, Phase, Workload};
+
+/// The facts about the group's volumes that a workload's next tasks get. Empty if they get none.
+#[derive(Debug, Default, PartialEq)]
+pub(crate) struct Site<'a> {
+    /// The instance on whose agent they must run.
+    pub(crate) holder: Option<&'a Instance>,
+    /// The current copies of those volumes that exist.
+    pub(crate) copies: Vec<&'a Instance>,
+    /// The tasks on these copies that are being stopped, each with its workload.
+    pub(crate) ending: Vec<(&'a Name, &'a Instance)>,
+    /// The reason why no task may be launched.
+    pub(crate) hold: Option<Obstacle>,
+    /// The reason why no offer can have these volumes.
+    pub(crate) absence: Option<Obstacle>,
+    /// The reason why a new instance can't run on the holder's agent.
+    pub(crate) misfit: Option<String>,
+}
+
+impl Site<'_> {
+    /// Removes the launches that must wait, and gives up the placeholders that are of no use. Returns the reason for a wait.
+    pub(super) fn admit(&self, workload: &Workload, plan: &mut Plan) -> Option<Obstacle> {
+        release_placeholders(workload, plan);
+        if plan.launch.is_empty() {
+            return None;
+        }
+        if self.hold.is_some() {
+            plan.launch.clear();
+            return self.hold.clone();
+        }
+        let mut reason = None;
+        plan.launch.retain(|launch| {
+            let instance = match launch {
+                Launch::Again(id) => workload.instances.get(id).map(|it| &**it),
+                Launch::New | Launch::Run(_) => None,
+            };
+            let obstacle = match instance
+                .zip(self.holder)
+                .filter(|it| self.is_elsewhere(it.0))
+            {
+                // The next plan launches a new instance in its place.
+                Some((instance, _)) if instance.has_only_placeholder() => {
+                    plan.stop.push((instance.id.clone(), StopReason::Wiped));
+                    return false;
+                }
+                Some((instance, holder)) => Some(apart(instance, holder)),
+                None => self
+                    .predecessor_of(instance)
+                    .cloned()
+                    .map(Obstacle::VolumeBusy),
+            };
+            let may_start = obstacle.is_none();
+            reason = reason.take().or(obstacle);
+            may_start
+        });
+        if plan.launch.iter().any(|it| !matches!(it, Launch::Again(_))) {
+            plan.misfit = plan.misfit.take().or(self.misfit.clone());
+        }
+        reason.or(self.absence.clone())
+    }
+
+    /// Returns whether an instance is on another agent than the volumes. One that has had them there may only be late in
+    /// following them to a new agent ID.
+    pub(crate) fn is_elsewhere(&self, instance: &Instance) -> bool {
+        self.holder
+            .is_some_and(|it| it.agent.id != instance.agent.id)
+            && !self.copies.iter().any(|it| instance.mounts(it))
+    }
+
+    /// Returns the workload of a task that is being stopped on a volume which is new to an instance. The instance may be
+    /// that task's successor under another name, and two databases must not have the same files.
+    fn predecessor_of(&self, instance: Option<&Instance>) -> Option<&Name> {
+        let is_new = |copy: &Instance| instance.is_none_or(|it| !it.mounts(copy));
+        let has_new = |task: &Instance| self.copies.iter().any(|it| task.mounts(it) && is_new(it));
+        self.ending.iter().find(|it| has_new(it.1)).map(|it| it.0)
+    }
+}
+
+/// Returns the obstacle that two instances' volumes are on different agents.
+pub(crate) fn apart(one: &Instance, other: &Instance) -> Obstacle {
+    Obstacle::VolumesApart(one.agent.host.clone(), other.agent.host.clone())
+}
+
+/// Wipes the idle instances that have no data, and are not meant to run again. That frees their reservations.
+fn release_placeholders(workload: &Workload, plan: &mut Plan) {
+    let is_needed = workload.serving().spec.task.needs_placeholder();
+    let spares: BTreeSet<_> = plan
+        .spares
+        .as_ref()
+        .unwrap_or(&workload.spares)
+        .iter()
+        .collect();
+    let idle = workload
+        .volume_holders()
+        .filter(|it| it.phase == Phase::Idle && it.has_only_placeholder());
+    let useless = idle.filter(|it| !is_needed || it.is_abandoned || spares.contains(&it.id));
+    plan.stop
+        .extend(useless.map(|it| (it.id.clone(), StopReason::Wiped)));
+}

@@ -1,0 +1,202 @@
+//! The facts about the volumes of a task's group, and the choice of their agent.
+
+use std::collections::BTreeSet;
+
+use model::AgentId;
+
+use super::fit::lacking;
+use crate::Name;
+use crate::placement::{Constraints, amounts};
+use crate::plan::{Site, Successor, apart};
+use crate::scheduler::parts::{Agents, KnownAgent, Store};
+use crate::spec::{Resources, Task, UNSIZED_MEGABYTES};
+use crate::state::{Goal, Instance, Obstacle, Restored, State, Workload};
+
+/// Returns the facts about the volumes that a workload's next tasks get from its group.
+pub(crate) fn gather<'a>(store: &'a Store, agents: &Agents, workload: &'a Workload) -> Site<'a> {
+    let target = workload.target().map(|it| &it.spec.task);
+    let Some(task) = target.filter(|it| it.has_group_volumes()) else {
+        return Site::default();
+    };
+    let (name, holder) = (&workload.name, store.site(workload, task));
+    let copies: Vec<_> = store.copies_for(name, task).collect();
+    let all = || holder.into_iter().chain(copies.iter().copied());
+    let moving = all()
+        .filter(|it| it.is_being_copied())
+        .find_map(Instance::unfinished_copy);
+    let split =
+        holder.and_then(|one| Some(apart(one, all().find(|it| it.agent.id != one.agent.id)?)));
+    let creates = copies.len() < task.group_volumes().count();
+    let restored = store.restored_for(name);
+    let tasks = store
+        .neighbours(name)
+        .flat_map(|it| it.tasks().map(|task| (&it.name, task)));
+    let is_ending =
+        |task: &Instance| task.goal != Goal::Run && copies.iter().any(|it| task.mounts(it));
+    Site {
+        hold: (restored.and_then(|it| against_restored(it, name, task, creates)))
+            .or(moving.map(|it| Obstacle::VolumesMoving(it.agent.host.clone())))
+            .or(split),
+        ending: tasks.filter(|it| is_ending(it.1)).collect(),
+        absence: all().find_map(|it| agents.volume_obstacle(it)),
+        misfit: holder.and_then(|it| misfit(store, agents, name, task, it)),
+        holder,
+        copies,
+    }
+}
+
+/// Returns why a task might get an empty or outdated copy, although the cluster has one that the state doesn't know.
+fn against_restored(
+    restored: &Restored,
+    name: &Name,
+    task: &Task,
+    creates: bool,
+) -> Option<Obstacle> {
+    let mut keepers = task
+        .group_volumes()
+        .filter_map(|it| name.keeper_of(it.name));
+    if let Some(id) = keepers.find_map(|it| restored.copy_for(&it)) {
+        return Some(Obstacle::UnknownVolume(id.clone()));
+    }
+    if restored.absent.is_none() {
+        return Some(Obstacle::Unconfirmed);
+    }
+    let absent = restored.absent_hosts().next().filter(|_| creates);
+    absent.cloned().map(Obstacle::AgentAway)
+}
+
+/// Returns why a new instance could not run on the agent of `holder`, however long it waited for other tasks to end.
+fn misfit(
+    state: &State,
+    agents: &Agents,
+    name: &Name,
+    task: &Task,
+    holder: &Instance,
+) -> Option<String> {
+    let known = agents.get(&holder.agent.id)?;
+    let cause = match Constraints::of(task).refusal(&known.agent) {
+        Some(shortage) => lacking(task, shortage),
+        None if known.resources.as_ref()?.free.disk().to_f64()
+            < missing_megabytes(state, name, task) =>
+        {
+            "the disk space for a further one".to_owned()
+        }
+        None => return None,
+    };
+    let host = &known.agent.host;
+    Some(format!(
+        "its group's volumes are on {host}, which lacks {cause}. `mesos volumes move` takes them elsewhere"
+    ))
+}
+
+impl Site<'_> {
+    /// Returns why an outdated instance must go on, because its successor would not get its volumes.
+    pub(super) fn against_successor(&self, old: &Instance) -> Option<Successor> {
+        let is_new_there = old.volumes.is_empty() || self.is_elsewhere(old);
+        let has_data_elsewhere =
+            !old.volumes.is_empty() && !old.has_only_placeholder() && is_new_there;
+        let split = self
+            .holder
+            .filter(|_| has_data_elsewhere)
+            .map(|it| apart(old, it));
+        match self.hold.clone().or(split) {
+            Some(Obstacle::VolumesApart(one, other)) => Some(Successor::Misfit(format!(
+                "its volumes are on {one} and on {other}. `mesos volumes move` brings them together"
+            ))),
+            Some(_) => Some(Successor::Uncertain),
+            None if !is_new_there => None,
+            None if self.absence.is_some() => Some(Successor::Uncertain),
+            None => self.misfit.clone().map(Successor::Misfit),
+        }
+    }
+}
+
+/// Returns the size that any definition in the group of `sharer` gives a volume.
+pub(crate) fn size_of(state: &State, sharer: &Name, volume: &str) -> Option<u64> {
+    let specs = state.neighbours(sharer).filter(|it| !it.is_removed);
+    let uses = specs.flat_map(|it| [it.spec(), it.serving_spec()]);
+    uses.flat_map(|it| it.task.group_volumes())
+        .filter(|it| it.name == volume)
+        .find_map(|it| it.megabytes)
+}
+
+/// Returns the disk space of the group's volumes that a task's launch would create.
+pub(crate) fn missing_megabytes(state: &State, name: &Name, task: &Task) -> f64 {
+    let exists = |volume| {
+        state
+            .keeper(name, volume)
+            .is_some_and(|it| it.current_copy().is_some())
+    };
+    let missing = task.group_volumes().filter(|it| !exists(it.name));
+    let sizes = missing.map(|it| size_of(state, name, it.name).unwrap_or(UNSIZED_MEGABYTES));
+    sizes.map(|it| it as f64).sum()
+}
+
+/// Returns the only agents on which a new instance may start, unless any will do.
+///
+/// The first task of connected sharers decides for all of them. So it takes an agent that satisfies the constraints of
+/// all, and has room for all, as far as there is one.
+pub(crate) fn agents_for(
+    state: &State,
+    agents: &Agents,
+    workload: &Workload,
+    task: &Task,
+    is_sound: impl Fn(&AgentId) -> bool,
+) -> Option<BTreeSet<AgentId>> {
+    task.group_volumes().next()?;
+    if let Some(holder) = state.site(workload, task) {
+        return Some([holder.agent.id.clone()].into());
+    }
+    let sharers: Vec<_> = (state.connected(workload).into_iter())
+        .filter(|it| !it.is_removed)
+        .collect();
+    let constraints: Vec<_> = sharers
+        .iter()
+        .map(|it| Constraints::of(&it.spec().task))
+        .collect();
+    let allows_all = |known: &&KnownAgent| constraints.iter().all(|it| it.allow(&known.agent));
+    let allowed: Vec<_> = agents.all_usable().filter(allows_all).collect();
+    let needs = needs_of(state, sharers.iter().map(|it| &***it));
+    let has_enough =
+        |resources: &model::Resources| needs.beyond(amounts(resources)) == Resources::NONE;
+    let select = |test: &dyn Fn(&KnownAgent) -> bool| {
+        let ids = allowed
+            .iter()
+            .filter(|it| test(it))
+            .map(|it| it.agent.id.clone());
+        Some(ids.collect::<BTreeSet<_>>()).filter(|it| !it.is_empty())
+    };
+    let is_able = |it: &KnownAgent| is_sound(&it.agent.id) && it.has_room(task);
+    select(&|it| is_able(it) && it.resources.as_ref().is_some_and(|it| has_enough(&it.free)))
+        .or_else(|| {
+            select(&|it| {
+                is_able(it)
+                    && it
+                        .resources
+                        .as_ref()
+                        .is_some_and(|it| has_enough(&it.total))
+            })
+        })
+        .or_else(|| select(&is_able))
+        .or_else(|| select(&|_| true))
+}
+
+/// Returns the resources of all instances of these sharers, with the volumes.
+fn needs_of<'a>(state: &State, sharers: impl Iterator<Item = &'a Workload>) -> Resources {
+    let (mut sum, mut counted) = (Resources::NONE, BTreeSet::new());
+    for sharer in sharers {
+        let task = &sharer.spec().task;
+        let count = sharer.spec().service().map_or(1, |_| sharer.count());
+        let (each, times) = (task.total_resources(), f64::from(count));
+        let own: u64 = task.persistent_volumes().map(|(_, size)| size).sum();
+        let shared = task.group_volumes().filter(|it| counted.insert(it.name));
+        let shared: u64 = shared
+            .filter_map(|it| size_of(state, &sharer.name, it.name))
+            .sum();
+        sum.cpus += each.cpus * times;
+        sum.mem += each.mem * times;
+        sum.disk += (each.disk + own as f64) * times + shared as f64;
+        sum.gpus = sum.gpus.saturating_add(each.gpus.saturating_mul(count));
+    }
+    sum
+}
