@@ -10,6 +10,7 @@ mod drains;
 mod encryption;
 mod failover;
 mod files;
+mod group_volumes;
 mod groups;
 mod images;
 mod mistakes;

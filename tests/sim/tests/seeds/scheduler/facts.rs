@@ -8,6 +8,7 @@ use messages::v1::{Resource, TaskInfo};
 use model::Resources;
 use model::ids::{AgentId, TaskId};
 use scheduler_core::proxy::PublishedPort;
+use scheduler_core::spec::PLACEHOLDER_PATH;
 
 use super::workloads::{PERIOD, Program, Settings};
 use crate::faults;
@@ -134,7 +135,10 @@ pub struct Launch {
     pub port: Option<u16>,
     /// The number at which it reaches the service that it uses.
     pub used_port: Option<u16>,
+    /// The volume in which it keeps data of its own.
     pub volume: Option<String>,
+    /// The volumes of its group.
+    pub shared: Vec<String>,
     /// Whether its CPUs and memory are reserved.
     pub is_reserved: bool,
     pub run: Option<Run>,
@@ -203,6 +207,14 @@ pub fn volume_id(resource: &Resource) -> Option<String> {
 }
 
 impl Launch {
+    pub fn volumes(&self) -> impl Iterator<Item = &String> {
+        self.volume.iter().chain(&self.shared)
+    }
+
+    pub fn mounts(&self, volume: &str) -> bool {
+        self.volumes().any(|it| it == volume)
+    }
+
     /// Describes the launch of a task or a group of tasks.
     pub fn of(tasks: &[TaskInfo]) -> Option<Self> {
         let (task, sidecars) = tasks.split_first()?;
@@ -210,6 +222,11 @@ impl Launch {
         let mut needs = resources
             .iter()
             .filter(|it| ["cpus", "mem"].contains(&it.name()));
+        let is_shared = |it: &&Resource| it.shared.is_some();
+        let is_own = |it: &&Resource| {
+            let mount = it.disk.as_ref().and_then(|it| it.volume.as_ref());
+            !is_shared(it) && mount.is_some_and(|it| it.container_path != PLACEHOLDER_PATH)
+        };
         let run = || {
             Some(Run {
                 due: variable(task, "CHRONOS_JOB_RUN_TIME")?.parse().ok()?,
@@ -224,7 +241,13 @@ impl Launch {
             agent_id: (&task.agent_id).into(),
             port: port(task),
             used_port: variable(task, "MAIN_PORT").and_then(|it| it.parse().ok()),
-            volume: task.resources.iter().find_map(volume_id),
+            volume: task.resources.iter().filter(is_own).find_map(volume_id),
+            shared: task
+                .resources
+                .iter()
+                .filter(is_shared)
+                .filter_map(volume_id)
+                .collect(),
             is_reserved: needs.all(|it| !it.is_unreserved()),
             run: run(),
         })

@@ -7,6 +7,7 @@ mod bugs;
 mod cluster;
 mod executor;
 mod facts;
+mod group_volumes;
 mod host;
 mod moving;
 mod networks;

@@ -20,7 +20,7 @@ use tokio::time::sleep;
 
 use super::facts::{Change, Fact};
 use super::host::PORT;
-use super::plan::{Action, Part};
+use super::plan::{Action, BACKUP, Part};
 use super::rules::Report;
 use super::site::Site;
 use super::store::Disk;
@@ -159,8 +159,9 @@ impl Operator {
     }
 
     async fn act(&mut self, action: &Action) -> Option<()> {
+        let plan = self.site.plan.clone();
         let path = |verb: &str, workload, more: &str| {
-            format!("/v1/{verb}/{}?force=true{more}", workloads::name(workload))
+            format!("/v1/{verb}/{}?force=true{more}", plan.name(workload))
         };
         match *action {
             Action::Deploy(ref programs) => {
@@ -233,6 +234,15 @@ impl Operator {
                     .ok()?;
                 self.wanted[workload] = None;
             }
+            Action::RemoveGroup => {
+                let remove = request(
+                    "DELETE",
+                    format!("/v1/groups/{}?force=true", workloads::group(0)),
+                );
+                let changes = (0..=BACKUP).map(|it| (it, Change::Remove)).collect();
+                self.ask("RemoveGroup", changes, remove).await.ok()?;
+                self.wanted[..=BACKUP].fill(None);
+            }
             Action::Retire(workload) => {
                 self.wanted[workload]?;
                 let group = workloads::group(workload);
@@ -278,7 +288,7 @@ impl Operator {
             "POST",
             format!(
                 "/v1/scale/{}?force=true&instances={count}",
-                workloads::name(workload)
+                self.site.plan.name(workload)
             ),
         );
         self.ask("Scale", vec![(workload, Change::Scale(count))], scale)
@@ -290,7 +300,10 @@ impl Operator {
 
     async fn promote(&mut self, workload: usize) -> Option<()> {
         self.note(Fact::Promoting(workload));
-        let promote = request("POST", format!("/v1/promote/{}", workloads::name(workload)));
+        let promote = request(
+            "POST",
+            format!("/v1/promote/{}", self.site.plan.name(workload)),
+        );
         self.ask("Promote", Vec::new(), promote).await.ok()
     }
 
@@ -323,8 +336,10 @@ impl Operator {
         let changes = all
             .iter()
             .map(|it| (it.program.workload, Change::Define(*it, awaited(it))));
-        let definition =
-            |it: &Settings| plan.add_keys_of_part(it.program.workload, workload(it).definition(it));
+        let definition = |it: &Settings| {
+            let own = plan.add_group_volumes(it.program, workload(it).definition(it));
+            plan.add_keys_of_part(it.program.workload, own)
+        };
         let mut deploy = request("POST", "/v1/workloads?force=true".to_owned());
         deploy.body = all.iter().map(definition).collect();
         match self.ask(action, changes.collect(), deploy).await {
@@ -480,7 +495,7 @@ impl Operator {
         let asked = observer.now();
         let list = self.call("GET", "/v1/workloads".to_owned()).await?;
         let find = |workload| {
-            let name = workloads::name(workload);
+            let name = self.site.plan.name(workload);
             let mut status = list
                 .as_array()?
                 .iter()
@@ -530,10 +545,7 @@ impl Operator {
     /// before it reached a service, promotes canaries, and adopts volumes, and gives up agents that have a new ID.
     async fn repair(&mut self, workload: usize, status: &Value) -> Option<()> {
         let (plan, observer) = (self.site.plan.clone(), self.scene.observer.clone());
-        let (service, name) = (
-            plan.workloads[workload].service()?,
-            workloads::name(workload),
-        );
+        let (service, name) = (plan.workloads[workload].service()?, plan.name(workload));
         let advice = status["advice"].as_str().unwrap_or_default();
         self.adopt_volume(&name, advice).await;
         if advice.contains(&format!("`mesos abandon {name}`"))
@@ -555,7 +567,7 @@ impl Operator {
         // The summary of a service that was undone has no counts.
         let summary = status["summary"].as_str().unwrap_or_default();
         let is_undone = !summary.starts_with(|it: char| it.is_ascii_digit());
-        let awaits = |other| summary.contains(&format!("waiting for {}", workloads::name(other)));
+        let awaits = |other| summary.contains(&format!("waiting for {}", plan.name(other)));
         let mut awaited = service.after.into_iter().chain(service.job);
         let is_held = !is_deploying && awaited.any(|it| is_undone || awaits(it));
         let stays_sick = plan.part(workload) == Some(Part::Database)

@@ -1,5 +1,6 @@
 //! Draws a simulation from its seed: the cluster, the workloads, the operator's work and the faults.
 
+mod group_volumes;
 mod late_work;
 mod moving;
 mod networks;
@@ -15,6 +16,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use zookeeper::model::Settings;
 
+pub use self::group_volumes::{BACKUP, DATABASE};
 pub use self::moving::MoveEnd;
 pub use self::order::Part;
 use super::rivals::Rival;
@@ -55,6 +57,8 @@ pub struct Plan {
     pub rivals: Vec<Rival>,
     /// The number of the first workload that is a [`Part`].
     pub application: Option<usize>,
+    /// Whether the first workloads are in one group, and share its volumes.
+    pub has_group_volumes: bool,
 }
 
 /// Something that the operator does. Workloads and agents are identified by their numbers.
@@ -78,6 +82,8 @@ pub enum Action {
     Trigger(usize),
     /// Deletes a workload with its volumes.
     Remove(usize),
+    /// Deletes the group of the sharers with its volumes.
+    RemoveGroup,
     /// Updates a service's group to have no services, which leaves the volumes.
     Retire(usize),
     /// Deletes the volumes that a retired service has left.
@@ -128,6 +134,7 @@ impl Plan {
             team: None,
             rivals: Vec::new(),
             application: None,
+            has_group_volumes: false,
             cluster,
         };
         plan.add_actions(rng);
@@ -174,6 +181,7 @@ impl Plan {
 
     fn some_count(&self, workload: usize, least: u32, rng: &mut StdRng) -> u32 {
         let most = match self.workloads[workload].layout() {
+            _ if self.is_sharer(workload) && workload == DATABASE => return 1,
             Some(Layout::Anywhere | Layout::Zones) => 5,
             Some(Layout::Unique | Layout::Volumes) => 2,
             _ => return 1,

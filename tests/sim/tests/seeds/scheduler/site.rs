@@ -267,7 +267,8 @@ impl Shared {
             if Arc::ptr_eq(&state, &process.shown) {
                 continue;
             }
-            for (name, workload) in state.workloads.iter().filter(|it| !it.1.is_proxy()) {
+            let workloads = state.workloads.iter();
+            for (name, workload) in workloads.filter(|it| !it.1.is_proxy() && !it.1.is_keeper()) {
                 let program = |version: Version| {
                     let only =
                         Workload::new(name.clone(), Arc::clone(&workload.revisions[&version]));

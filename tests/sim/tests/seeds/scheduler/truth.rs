@@ -13,7 +13,7 @@ use model::task_state::TaskStateExt as _;
 use scheduler_core::proxy::PublishedPort;
 
 use super::facts::{Address, Change, Fact, Launch};
-use super::plan::{Part, Plan};
+use super::plan::{BACKUP, Part, Plan};
 use super::workloads::{Flaw, Layout, Program, Service};
 use crate::cases::Cases;
 use crate::events::Event;
@@ -119,6 +119,7 @@ pub struct Proxy {
 
 #[derive(Debug)]
 pub struct Volume {
+    /// The workload whose removal deletes it.
     pub workload: usize,
     pub agent: usize,
     /// Times of the first and of the latest launch on it.
@@ -378,9 +379,11 @@ impl Truth {
 
     /// Returns whether the operator has asked for a task's stop, in order to move its volume.
     pub fn is_stopped_for_move(&self, task: &Task) -> bool {
-        let volume = task.launch.volume.as_ref().map(|it| &self.volumes[it]);
-        let asked = volume.and_then(|it| it.stop_asked);
-        asked.is_some_and(|it| it >= task.sent.min(self.horizon()))
+        let mut asked = task
+            .launch
+            .volumes()
+            .filter_map(|it| self.volumes[it].stop_asked);
+        asked.any(|it| it >= task.sent.min(self.horizon()))
     }
 
     /// Returns whether a task has been launched on a copy of this volume.
@@ -516,13 +519,10 @@ impl Truth {
                 };
                 (task.started, task.container) = (Some(now), Some(container.clone()));
                 task.has_arrived = true;
-                if let Some(volume) = task
-                    .launch
-                    .volume
-                    .as_ref()
-                    .and_then(|it| self.volumes.get_mut(it))
-                {
-                    volume.has_data = true;
+                for id in task.launch.volumes() {
+                    self.volumes
+                        .entry(id.clone())
+                        .and_modify(|it| it.has_data = true);
                 }
             }
             Event::Said { task, state, .. } if state.is_terminal() => {
@@ -746,9 +746,14 @@ impl Truth {
         for sidecar in &launch.sidecars {
             self.pods.insert(sidecar.clone(), launch.task.clone());
         }
-        if let Some(id) = &launch.volume {
+        for id in launch.volumes() {
+            let is_shared = launch.shared.contains(id);
             let volume = self.volumes.entry(id.clone()).or_insert(Volume {
-                workload: launch.program.workload,
+                workload: if is_shared {
+                    BACKUP
+                } else {
+                    launch.program.workload
+                },
                 agent: launch.agent,
                 first_sent: now,
                 last_sent: now,

@@ -19,7 +19,7 @@ pub const PERIOD: Duration = Duration::from_secs(10);
 /// The command of a pod's second container.
 pub const SIDECAR: &str = "sidecar";
 
-/// A service or job. Each has a group of its own.
+/// A service or job. Each has a group of its own, unless it shares volumes.
 #[derive(Debug, Clone)]
 pub enum Workload {
     Service(Service),
@@ -77,7 +77,7 @@ pub enum Layout {
     PerAgent,
     /// One instance, which must never run twice.
     Singleton,
-    /// Each instance has a persistent volume.
+    /// Each instance has a persistent volume, or uses those of its group.
     Volumes,
     /// More instances than the cluster has room for.
     Filler,

@@ -1,5 +1,6 @@
 //! Moves volumes as `mesos volumes move` does. Simulated volumes have no files, so a copy only takes time.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rand::seq::IndexedRandom as _;
@@ -9,13 +10,12 @@ use tokio::time::sleep;
 use super::{Operator, PAUSE, Reply, request};
 use crate::scheduler::facts::Fact;
 use crate::scheduler::plan::MoveEnd;
-use crate::scheduler::workloads;
 
 /// Number of times that the operator asks whether a step has had its effect.
 const STEP_ATTEMPTS: u32 = 15;
 
 impl Operator {
-    /// Moves one of a service's volumes to some other agent.
+    /// Moves one of a service's volumes to some other agent, with those that are connected to it.
     pub(super) async fn move_volume(
         &mut self,
         workload: usize,
@@ -23,8 +23,14 @@ impl Operator {
         end: MoveEnd,
     ) -> Option<()> {
         let list = self.call("GET", "/v1/volumes".to_owned()).await?;
+        let name = Value::from(self.site.plan.name(workload));
+        let is_shared = |it: &Value| {
+            it["sharers"]
+                .as_array()
+                .is_some_and(|it| it.contains(&name))
+        };
         let is_used =
-            |it: &&Value| it["service"] == *workloads::name(workload) && it["is_in_use"] == true;
+            |it: &&Value| (it["service"] == name || is_shared(it)) && it["is_in_use"] == true;
         let used: Vec<_> = list.as_array()?.iter().filter(is_used).collect();
         let volume = *used.choose(&mut self.rng)?;
         let snapshot = self.scene.visible.leader()?.snapshot;
@@ -36,17 +42,19 @@ impl Operator {
         let path = format!("/v1/volumes/{from}/move");
         let begun = self.call("POST", format!("{path}?to={to}")).await?;
         let id = begun["id"].as_str()?;
-        let copy = self.stop_for_copy(&path, id, from).await;
-        if let Some(copy) = &copy {
-            self.note(Fact::Copying(from.to_owned(), copy.clone()));
+        let copies = self.stop_for_copy(&path, id, from).await;
+        if let Some(copies) = &copies {
+            for (from, to) in copies {
+                self.note(Fact::Copying(from.clone(), to.clone()));
+            }
             sleep(copy_time).await;
         }
-        match (copy, end) {
+        match (copies, end) {
             (Some(_), MoveEnd::Leave) => self.note_success("LeaveMove"),
-            (Some(copy), MoveEnd::Finish) => {
-                self.note(Fact::Copied(copy.clone()));
+            (Some(copies), MoveEnd::Finish) => {
+                self.note_each(copies.values(), Fact::Copied);
                 if self.insist("POST", format!("{path}/finish?id={id}")).await == 200 {
-                    self.note(Fact::Moved(copy));
+                    self.note_each(copies.values(), Fact::Moved);
                     self.note_success("FinishMove");
                 }
             }
@@ -58,27 +66,37 @@ impl Operator {
         Some(())
     }
 
-    /// Waits for room, and has the instance stopped. Returns the ID of the new volume.
-    async fn stop_for_copy(&mut self, path: &str, id: &str, from: &str) -> Option<String> {
+    fn note_each<'a>(&self, ids: impl Iterator<Item = &'a String>, fact: fn(String) -> Fact) {
+        ids.for_each(|it| self.note(fact(it.clone())));
+    }
+
+    /// Waits for room, and has the instances stopped. Returns the ID of each new volume, by that of its original.
+    async fn stop_for_copy(
+        &mut self,
+        path: &str,
+        id: &str,
+        from: &str,
+    ) -> Option<BTreeMap<String, String>> {
         let status = self
             .await_move(path, |it| it["copies"][from].is_string())
             .await?;
-        let copy = status["copies"][from].as_str()?.to_owned();
+        let copies: BTreeMap<String, String> =
+            serde_json::from_value(status["copies"].clone()).ok()?;
         // The command asks the destination's agent.
         let mut attempts = 0..STEP_ATTEMPTS;
         while !self
             .scene
             .observer
-            .with_rules(|it| it.truth.created.contains(&copy))
+            .with_rules(|it| copies.values().all(|id| it.truth.created.contains(id)))
         {
             attempts.next()?;
             sleep(PAUSE).await;
         }
-        self.note(Fact::StopAsked(from.to_owned()));
+        self.note_each(copies.keys(), Fact::StopAsked);
         self.insist("POST", format!("{path}/stop?id={id}")).await;
-        self.note(Fact::StopAsked(from.to_owned()));
+        self.note_each(copies.keys(), Fact::StopAsked);
         let is_stopped = |it: &Value| it["stage"] == "copying" && it["is_stopped"] == true;
-        self.await_move(path, is_stopped).await.map(|_| copy)
+        self.await_move(path, is_stopped).await.map(|_| copies)
     }
 
     async fn await_move(&mut self, path: &str, is_ready: impl Fn(&Value) -> bool) -> Option<Value> {

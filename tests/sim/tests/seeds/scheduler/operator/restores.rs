@@ -14,7 +14,7 @@ use tokio::time::sleep;
 use super::{Operator, PAUSE, Reply, request};
 use crate::faults;
 use crate::scheduler::facts::Fact;
-use crate::scheduler::workloads::{self, Settings};
+use crate::scheduler::workloads::Settings;
 
 /// Number of times that the operator looks whether a service is at rest, or has unknown tasks.
 const ATTEMPTS: u32 = 40;
@@ -85,7 +85,7 @@ impl Operator {
             sleep(REPORT_TIME).await;
             let defined = observer.with_rules(|it| it.truth.defined[workload]);
             // A service that the restored state lacks is removed again if its job fails.
-            let path = format!("/v1/workloads/{}", workloads::name(workload));
+            let path = format!("/v1/workloads/{}", plan.name(workload));
             let is_defined = defined == all.first().map(|it| it.program);
             if job.is_none() || (is_defined && self.call("GET", path).await.is_some()) {
                 break;
@@ -130,7 +130,8 @@ impl Operator {
         let master = format!("{}:5050", faults::master(leader));
         let tasks = Cluster::on(self.node.clone(), &master, None).tasks().await;
         let tasks = tasks.ok()?.tasks;
-        let services = (0..self.wanted.len()).map(|it| (Some(it), workloads::name(it)));
+        let plan = self.site.plan.clone();
+        let services = (0..self.wanted.len()).map(|it| (Some(it), plan.name(it)));
         for (workload, name) in services.chain([(None, proxy::NAME.to_owned())]) {
             let ids = Vec::from_iter(unknown.tasks_of(&name.parse().ok()?).map(|it| it.0));
             let is_own = |it: &&Task| ids.contains(&&TaskId::from(&it.task_id));

@@ -1,10 +1,10 @@
 //! Data is deleted only by a request to delete it or its service, and then it is deleted. Any other
-//! removal leaves the volumes, and they are listed.
+//! removal leaves the volumes, and they are listed. A group's volume is only deleted with the group, and is always listed.
 
 use super::{Expectation, Report, Rule};
 use crate::events::Event;
 use crate::scheduler::facts::Change;
-use crate::scheduler::truth::{Truth, Volume, Wish};
+use crate::scheduler::truth::{Task, Truth, Volume, Wish};
 
 pub struct Data;
 
@@ -71,15 +71,12 @@ impl Rule for Data {
                     return Some(format!("{id} is not deleted, as was asked"));
                 }
                 let is_left = truth.count(volume.workload).is_none()
+                    || truth.plan.is_sharer(volume.workload)
                     || volume.is_given_up
                     || truth.is_old_copy(id);
-                let mut tasks = truth.tasks_of(volume.workload);
-                let is_used = tasks.any(|it| it.runs() && it.launch.volume.as_ref() == Some(id));
+                let mut users = truth.tasks.values().filter(|it| it.launch.mounts(id));
+                let is_used = users.clone().any(Task::runs);
                 let is_listed = report.volumes.to_string().contains(id);
-                let mut users = truth
-                    .tasks
-                    .values()
-                    .filter(|it| it.launch.volume.as_ref() == Some(id));
                 let is_forgotten = users.all(|it| truth.is_forgotten(it));
                 let excuses = [
                     (

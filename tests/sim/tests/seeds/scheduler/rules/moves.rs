@@ -4,6 +4,7 @@
 use super::Rule;
 use crate::events::Event;
 use crate::scheduler::facts::Fact;
+use crate::scheduler::plan::BACKUP;
 use crate::scheduler::truth::{CopyStage, Task, Truth};
 
 pub struct Moves;
@@ -15,10 +16,15 @@ impl Rule for Moves {
 
     fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
         match event {
-            Event::Launched { task, .. } => check_start(truth.tasks.get(task)?, truth),
+            Event::Launched { task, .. } => {
+                let task = truth.tasks.get(task)?;
+                task.launch
+                    .volumes()
+                    .find_map(|it| check_start(task, it, truth))
+            }
             Event::Fact(Fact::Copying(from, _)) => {
                 let mut tasks = truth.tasks.values();
-                let user = tasks.find(|it| it.runs() && it.launch.volume.as_ref() == Some(from));
+                let user = tasks.find(|it| it.runs() && it.launch.mounts(from));
                 let excuses = [(
                     user.is_some_and(|it| truth.is_former(&it.launch.agent_id)),
                     "the agent, which would refuse the export, has lost its ID",
@@ -29,7 +35,9 @@ impl Rule for Moves {
             Event::VolumeDeleted(_, id) => {
                 let copy = truth.copies.get(id)?;
                 truth.judges("moves", &[]);
-                (copy.stage == CopyStage::Confirmed)
+                let is_asked =
+                    truth.plan.has_group_volumes && truth.was_removed_since(BACKUP, copy.began);
+                (copy.stage == CopyStage::Confirmed && !is_asked)
                     .then(|| format!("the finished copy {id} was deleted"))
             }
             _ => None,
@@ -37,9 +45,9 @@ impl Rule for Moves {
     }
 }
 
-fn check_start(task: &Task, truth: &Truth) -> Option<String> {
-    let (id, volume) = (&task.launch.task, task.launch.volume.as_ref()?);
-    let mut later = truth.copies.iter().filter(|(_, it)| it.from == *volume);
+fn check_start(task: &Task, volume: &str, truth: &Truth) -> Option<String> {
+    let id = &task.launch.task;
+    let mut later = truth.copies.iter().filter(|(_, it)| it.from == volume);
     let is_in_force = |copy: &str| truth.volumes.get(copy).is_some_and(|it| it.has_data);
     if let Some((copy, _)) =
         later.find(|(id, it)| it.stage == CopyStage::Confirmed || is_in_force(id))
@@ -56,7 +64,7 @@ fn check_start(task: &Task, truth: &Truth) -> Option<String> {
     let mut originals = truth
         .tasks
         .values()
-        .filter(|it| it.launch.volume.as_ref() == Some(&copy.from));
+        .filter(|it| it.launch.mounts(&copy.from));
     let writer = originals.find(|it| it.started > Some(copy.began))?;
     Some(format!(
         "{id} lacks what {} has written",

@@ -1,8 +1,9 @@
 //! At most once, where that was asked for: a singleton never runs twice at a time, and a run starts
-//! no more often than its job's retries allow.
+//! no more often than its job's retries allow. A database never runs twice on a volume of its group.
 
 use super::Rule;
 use crate::events::Event;
+use crate::scheduler::plan::DATABASE;
 use crate::scheduler::truth::{Task, Truth};
 use crate::scheduler::workloads::{Layout, Workload};
 
@@ -41,6 +42,17 @@ impl Rule for Once {
                 )];
                 let other = truth.judges("once", &excuses).then_some(other)??;
                 Some(format!("{id} has started while {} runs", other.launch.task))
+            }
+            Workload::Service(_) if truth.plan.is_sharer(workload) && workload == DATABASE => {
+                let is_beside = |it: &&Task| {
+                    it.launch.task != *id && it.runs() && it.launch.shared == task.launch.shared
+                };
+                let other = truth.tasks_of(workload).find(is_beside);
+                truth.judges("once", &[]);
+                Some(format!(
+                    "{id} has started while {} has its volume",
+                    other?.launch.task
+                ))
             }
             Workload::Service(_) => None,
             // `resume.rs` judges these starts.

@@ -1,16 +1,21 @@
 //! An instance with a volume keeps its place: its CPUs and memory are reserved, so it returns in a
 //! full cluster. It gets an empty volume only if the service has none with data to spare, whichever
 //! ID their agents have now. The same holds for a job, which reserves only its volume.
+//! The sharers of a group's volume keep their places, too, and get no empty copy while one with data is kept.
 
 use std::time::Duration;
+
+use model::ids::TaskId;
 
 use super::data::may_be_deleted;
 use super::{Expectation, Report, Rule};
 use crate::events::Event;
 use crate::scheduler::facts::Fact;
-use crate::scheduler::plan::Lasting;
+use crate::scheduler::plan::{BACKUP, Lasting};
 use crate::scheduler::truth::{Task, Truth};
 use crate::scheduler::workloads::{Flaw, Layout};
+
+const PUT_BACK: &str = "no task reveals that an older file was put back";
 
 #[derive(Default)]
 pub struct Places {
@@ -18,16 +23,40 @@ pub struct Places {
     exported: Duration,
 }
 
-/// Returns the number of a service's volumes whose data it should use.
-fn kept_volumes(workload: usize, truth: &Truth) -> usize {
+/// Iterates over the IDs of a workload's volumes whose data should be used.
+fn kept_volumes(workload: usize, truth: &Truth) -> impl Iterator<Item = &String> {
     let own = truth
         .volumes
         .iter()
-        .filter(|(_, it)| it.workload == workload && it.has_data);
+        .filter(move |(_, it)| it.workload == workload && it.has_data);
     own.filter(|(id, it)| {
         !it.is_given_up && !truth.is_old_copy(id) && !may_be_deleted(id, it, truth)
     })
-    .count()
+    .map(|(id, _)| id)
+}
+
+/// Returns whether a launch is the first on an empty volume. `moves.rs` judges the launches on copies.
+fn is_new(id: &str, truth: &Truth) -> bool {
+    let volume = &truth.volumes[id];
+    volume.first_sent == truth.now && !volume.has_data && !truth.copies.contains_key(id)
+}
+
+fn check_shared(task: &TaskId, id: &str, truth: &Truth) -> Option<String> {
+    let (name, _) = id.split_once(".volume-")?;
+    let mut kept = kept_volumes(BACKUP, truth);
+    let other = kept.find(|it| it.starts_with(name) && is_new(id, truth));
+    let excuses = [(other.is_some() && truth.is_put_back_invisible(), PUT_BACK)];
+    let other = truth.judges("places", &excuses).then_some(other)??;
+    Some(format!("{task} gets the empty {id}, despite {other}"))
+}
+
+/// Returns the number of a service's instances that should have a place.
+fn kept_places(workload: usize, truth: &Truth) -> usize {
+    if !truth.plan.is_sharer(workload) {
+        return kept_volumes(workload, truth).count();
+    }
+    let has_started = truth.tasks_of(workload).any(|it| it.started.is_some());
+    usize::from(has_started && truth.volumes.values().all(|it| !it.is_given_up))
 }
 
 impl Rule for Places {
@@ -42,19 +71,20 @@ impl Rule for Places {
         let Event::Fact(Fact::Sent(launch)) = event else {
             return None;
         };
-        let (task, workload, id) = (
-            &launch.task,
-            launch.program.workload,
-            launch.volume.as_ref()?,
-        );
-
+        let (task, workload) = (&launch.task, launch.program.workload);
+        launch.volumes().next()?;
         if launch.run.is_some() && launch.is_reserved {
             return Some(format!("the job of {task} keeps its CPUs and memory"));
         }
         if launch.run.is_none() && !launch.is_reserved {
             return Some(format!("the CPUs or the memory of {task} are not reserved"));
         }
-        let volume = &truth.volumes[id];
+        let Some(id) = &launch.volume else {
+            return launch
+                .shared
+                .iter()
+                .find_map(|it| check_shared(task, it, truth));
+        };
         let wishes = truth.wishes_since(workload, truth.horizon());
         let is_lost = wishes
             .first()
@@ -65,17 +95,14 @@ impl Rule for Places {
             wishes
         };
         let count = wishes.iter().filter_map(|it| it.count).max()? as usize;
-        // `moves.rs` judges the launches on copies.
-        let is_new =
-            volume.first_sent == truth.now && !volume.has_data && !truth.copies.contains_key(id);
-        let kept = kept_volumes(workload, truth);
+        let (is_new, kept) = (is_new(id, truth), kept_volumes(workload, truth).count());
         let is_needless = |count: usize| is_new && count > 0 && kept >= count;
         let is_late = !is_needless(count) && truth.count(workload).is_some_and(is_needless);
         let excuses = [
             (is_late, "the launch may follow an earlier count"),
             (
                 is_needless(count) && truth.is_put_back_invisible(),
-                "no task reveals that an older file was put back",
+                PUT_BACK,
             ),
         ];
         (truth.judges("places", &excuses) && is_needless(count))
@@ -86,20 +113,22 @@ impl Rule for Places {
         expectation
             .despite
             .filter(|it| *it == Lasting::FullCluster)?;
-        let workloads = &truth.plan.workloads;
-        let workload = workloads
-            .iter()
-            .position(|it| it.layout() == Some(Layout::Volumes))?;
-        let count = truth.count(workload)?;
-        let excuses = [(
-            truth.was_removed_since(workload, Duration::ZERO),
-            "a removal has ended the reservations",
-        )];
-        // A program that hangs never serves, and the job before its repair may find no room.
-        let is_back =
-            |it: &&Task| it.serves() || (it.runs() && it.launch.program.flaw == Flaw::Hangs);
-        let back = truth.tasks_of(workload).filter(is_back).count();
-        (truth.judges("places", &excuses) && back < count.min(kept_volumes(workload, truth)))
-            .then(|| truth.describe(workload))
+        let workloads = truth.plan.workloads.iter().enumerate();
+        let mut placed = workloads.filter(|(_, it)| it.layout() == Some(Layout::Volumes));
+        placed.find_map(|(workload, _)| check_return(workload, truth))
     }
+}
+
+/// Checks that a service's instances run in a full cluster.
+fn check_return(workload: usize, truth: &Truth) -> Option<String> {
+    let count = truth.count(workload)?;
+    let excuses = [(
+        truth.was_removed_since(workload, Duration::ZERO),
+        "a removal has ended the reservations",
+    )];
+    // A program that hangs never serves, and the job before its repair may find no room.
+    let is_back = |it: &&Task| it.serves() || (it.runs() && it.launch.program.flaw == Flaw::Hangs);
+    let back = truth.tasks_of(workload).filter(is_back).count();
+    (truth.judges("places", &excuses) && back < count.min(kept_places(workload, truth)))
+        .then(|| truth.describe(workload))
 }

@@ -11,7 +11,7 @@ use super::{Expectation, Report, Rule};
 use crate::scheduler::facts::Change;
 use crate::scheduler::plan::Lasting;
 use crate::scheduler::truth::{Task, Truth};
-use crate::scheduler::workloads::{self, Layout, Service};
+use crate::scheduler::workloads::{Layout, Service};
 
 /// Words of which a summary has one if it says why instances are missing.
 const REASONS: [&str; 3] = ["waiting for", "can't fit", "failing"];
@@ -84,7 +84,7 @@ fn check_runs(workload: usize, despite: Option<Lasting>, truth: &Truth) -> Optio
 /// Counts the launches of a run whose agents can't prove that they never arrived: an agent that has lost its ID, or
 /// whose zone stays down for longer than the scheduler waits.
 fn count_unproven(workload: usize, run: u64, truth: &Truth) -> usize {
-    let suffix = format!(":{}:{run}", workloads::name(workload).replace('/', ":"));
+    let suffix = format!(":{}:{run}", truth.plan.name(workload).replace('/', ":"));
     let has_dead_zone = truth.plan.lasting == Some(Lasting::DeadZone);
     let is_lost = |agent: &AgentId| {
         truth.is_former(agent) || (has_dead_zone && truth.unreachable.contains(agent))
