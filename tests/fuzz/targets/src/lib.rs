@@ -10,6 +10,7 @@
 mod api;
 mod archive;
 mod boundary;
+mod compose;
 mod definitions;
 mod encodings;
 mod files;
@@ -78,6 +79,7 @@ targets! {
     payload: payload::run, payload::seeds;
     image: image::run, image::seeds;
     definitions: definitions::run, definitions::seeds;
+    compose: compose::run, compose::seeds;
 }
 
 fn owned(seeds: &[&[u8]]) -> Vec<Vec<u8>> {

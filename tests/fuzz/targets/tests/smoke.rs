@@ -139,5 +139,5 @@ smoke_tests! {
     http_boundary message_reader recordio percent pid
     scheduler_api executor_api master_api agent_api task_info internal_messages
     resources attributes roles units locators flags files registry archive payload image
-    definitions
+    definitions compose
 }

@@ -4,6 +4,7 @@ mod backup;
 mod batches;
 mod clients;
 mod commands;
+mod compose_files;
 mod containers;
 mod docker_rules;
 mod drains;

@@ -1,0 +1,4 @@
+services:
+  extra:
+    image: extra:$TAG
+    volumes: ["./data:/data"]

@@ -1,0 +1,261 @@
+//! `mesos deploy` with Compose files: the real Compose judges how they are read, and a scheduler what they become.
+//! No container starts here.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::net::TcpListener;
+use std::path::Path;
+use std::process::Command;
+
+use scheduler_formats::{Document, Variables};
+use serde_json::{Value, json};
+use tests::Part;
+
+use super::{Site, assert_has, mesos_at, run};
+
+/// Runs a command in a project with few variables, and returns its output.
+fn output(command: &mut Command, folder: &Path) -> String {
+    let output = command
+        .current_dir(folder)
+        .env("FROM_PROCESS", "wins")
+        .output()
+        .unwrap();
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    String::from_utf8(output.stdout).unwrap()
+}
+
+/// Returns the definitions in a service file. All their scalars are texts.
+fn definitions(file: &str) -> Vec<Value> {
+    let (document, mut variables) = (
+        Document::parse(file.as_bytes()).unwrap(),
+        Variables::default(),
+    );
+    variables.add_defaults(&document.value).unwrap();
+    let expanded = variables.expand(&document.value).unwrap();
+    expanded.definitions.into_iter().map(|it| it.1).collect()
+}
+
+/// Returns a text that is `key` of each item in a list.
+fn each(list: &Value, key: impl Fn(&Value) -> String) -> BTreeSet<String> {
+    list.as_array()
+        .into_iter()
+        .flatten()
+        .map(key)
+        .map(|it| it.replace('"', ""))
+        .collect()
+}
+
+#[test]
+fn files_are_read_as_the_real_compose_reads_them() {
+    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let judge = repository.join("target/compose/bin/docker-compose");
+    if !Part::Clients.has(&judge) {
+        return;
+    }
+    let site = Site::start(26_700);
+    for project in ["values", "merged"] {
+        let folder = repository.join("tests/compose").join(project);
+        let config = output(
+            Command::new(&judge).args(["config", "--format=json"]),
+            &folder,
+        );
+        let print = |file: &Path| {
+            let mut mesos = mesos_at(site.cluster.address);
+            output(mesos.args(["deploy", "--print"]).arg(file), &folder)
+        };
+        let ours = definitions(&print(Path::new(".")));
+
+        let theirs: Value = serde_json::from_str(&config.replace("$$", "$")).unwrap();
+        let services = theirs["services"].as_object().unwrap();
+        assert_eq!(ours.len(), services.len());
+        for (ours, (name, service)) in ours.iter().zip(services) {
+            assert_eq!(
+                ours["service"],
+                format!("{}/{name}", theirs["name"].as_str().unwrap())
+            );
+            for key in [
+                "image",
+                "command",
+                "entrypoint",
+                "user",
+                "working_dir",
+                "labels",
+            ] {
+                assert_eq!(ours[key], service[key], "{key} of {name}");
+            }
+            let mut variables = service["environment"].clone();
+            variables
+                .as_object_mut()
+                .into_iter()
+                .for_each(|it| it.retain(|_, it| !it.is_null()));
+            assert_eq!(ours["env"], variables, "{name}");
+            assert_eq!(
+                each(&ours["ports"], |it| format!(
+                    "{}:{}",
+                    it["publish"], it["container"]
+                )),
+                each(&service["ports"], |it| format!(
+                    "{}:{}",
+                    it["published"], it["target"]
+                )),
+            );
+        }
+
+        // Compose's result has only long forms, and no variable, anchor or second file. So it checks all other keys.
+        let mut plain = mesos_at(site.cluster.address);
+        let plain = plain.current_dir(&folder).env("COMPOSE_PROFILES", "*");
+        let printed = run(plain, 0, "deploy --print -", &config);
+        assert!(
+            printed.starts_with(&print(Path::new("."))),
+            "{project}:\n{printed}"
+        );
+    }
+}
+
+const SHOP: &str = "
+services:
+  db:
+    image: db
+    secrets: [password]
+    volumes: [./data:/data]
+    healthcheck: {test: ready}
+  migrate:
+    image: app
+    depends_on: {db: {condition: service_healthy}}
+  Web:
+    image: app:${TAG:?name the version}
+    container_name: front
+    working_dir: /srv
+    environment: {TEXT: '$${PORT} $${{ a }}'}
+    ports: ['26850:80', '127.0.0.1:26851:53/udp']
+    volumes: [./conf:/etc/app:ro, 'html:/srv', /cache]
+    depends_on: {migrate: {condition: service_completed_successfully}}
+    logging: {driver: local}
+volumes: {html: }
+secrets: {password: {file: password.txt}}
+";
+
+/// Returns a folder with the project `shop`.
+fn shop() -> tempfile::TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    fs::create_dir(folder.path().join("conf")).unwrap();
+    let files = [
+        ("compose.yaml", SHOP),
+        (".env", "COMPOSE_PROJECT_NAME=shop\nTAG=1"),
+        ("conf/a", "a"),
+        ("password.txt", "hunter2"),
+    ];
+    for (name, content) in files {
+        fs::write(folder.path().join(name), content).unwrap();
+    }
+    folder
+}
+
+#[test]
+fn a_project_is_tried_stored_printed_and_changed() {
+    let (site, folder) = (Site::start(26_800), shop());
+    let mesos = |status, arguments: &str| {
+        run(
+            mesos_at(site.cluster.address).current_dir(folder.path()),
+            status,
+            arguments,
+            "",
+        )
+    };
+    let write = |name: &str, content: &str| fs::write(folder.path().join(name), content).unwrap();
+    let secrets = || each(&site.get("/v1/secrets"), |it| it["name"].to_string());
+
+    let tried = mesos(0, "deploy --dry-run compose.yaml");
+    assert_has(&tried, "shop/migrate: new job");
+    assert_has(&tried, "mount ./conf: uploaded (Web)");
+    assert_has(
+        &tried,
+        "warning: compose.yaml:19: services.Web.logging has no effect",
+    );
+    assert_eq!(tried.matches("warning").count(), 1, "{tried}");
+
+    // Only the scheduler knows that this port is taken.
+    site.mesos(
+        0,
+        "deploy --no-wait -",
+        "service: other\ncommand: sleep 600\ninstances: 0\nports: [{publish: 26852}]",
+    );
+    write("taken.yaml", "services:\n  db:\n    ports: ['26852:1']");
+    let refused = mesos(1, "deploy compose.yaml taken.yaml");
+    assert_has(&refused, "services.db");
+    assert_has(&refused, "Nothing was changed.");
+    assert_eq!(site.get("/v1/secrets"), json!([]));
+
+    mesos(0, "deploy --no-wait .");
+    assert_eq!(
+        mesos(0, "deploy --no-wait .")
+            .matches(": unchanged")
+            .count(),
+        3
+    );
+    write(
+        "short.yaml",
+        &output(
+            mesos_at(site.cluster.address).args(["deploy", "--print", "."]),
+            folder.path(),
+        ),
+    );
+    write("shown.yaml", &mesos(0, "show shop"));
+    for file in ["short.yaml", "shown.yaml"] {
+        let again = mesos(0, &format!("deploy --no-wait {file}"));
+        assert_eq!(again.matches(": unchanged").count(), 3, "{again}");
+    }
+
+    write("password.txt", "hunter3");
+    let changed = mesos(0, "deploy --no-wait .");
+    assert_has(
+        &changed,
+        "shop/db: changed\n  file /run/secrets/password: changed",
+    );
+    assert_eq!(changed.matches(": unchanged").count(), 2, "{changed}");
+    assert_eq!(
+        secrets(),
+        ["shop/password.v1", "shop/password.v2"]
+            .map(String::from)
+            .into()
+    );
+    let told = changed + &mesos(0, "show shop") + &mesos(0, "history shop");
+    assert!(!told.contains("hunter"), "{told}");
+
+    write("compose.yaml", "services: {db: {image: db}}");
+    assert_has(
+        &mesos(0, "deploy --dry-run ."),
+        "`mesos remove shop/Web` removes it",
+    );
+}
+
+#[test]
+fn printing_and_finding_mistakes_need_no_cluster() {
+    // It answers nothing.
+    let (master, folder) = (TcpListener::bind("127.0.0.1:0").unwrap(), shop());
+    let mesos = |status, arguments: &str, input: &str| {
+        run(
+            mesos_at(master.local_addr().unwrap()).current_dir(folder.path()),
+            status,
+            arguments,
+            input,
+        )
+    };
+    assert_has(
+        &mesos(
+            0,
+            "deploy --print -p team/a -",
+            "services: {web: {image: a}}",
+        ),
+        "service: team/a/web\n",
+    );
+    let refused = mesos(1, "deploy --env-file /dev/null compose.yaml", "");
+    assert_has(
+        &refused,
+        "compose.yaml:12: services.Web.image needs the variable TAG: name the version",
+    );
+}
