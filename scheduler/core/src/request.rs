@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use messages::v1::{DiscoveryInfo, Label, Resource};
+use messages::v1::{self, DiscoveryInfo, Label, Resource};
 use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -121,6 +121,9 @@ pub struct AdoptedTask {
     /// The numbers that it was given for the services that it uses.
     #[serde(default)]
     pub used_ports: Vec<UsedPort>,
+    /// The IP addresses of its container.
+    #[serde(default)]
+    pub addresses: Vec<String>,
 }
 
 /// The number at which a task reaches a port of a service that it uses.
@@ -154,6 +157,25 @@ impl UsedPort {
 }
 
 impl AdoptedTask {
+    /// Describes a task as the master lists it.
+    pub fn of(task: &v1::Task) -> Self {
+        let container = task
+            .statuses
+            .iter()
+            .rev()
+            .find_map(|it| it.container_status.as_ref());
+        let networks = container.into_iter().flat_map(|it| &it.network_infos);
+        let addresses = networks.flat_map(|it| &it.ip_addresses);
+        Self {
+            addresses: addresses.filter_map(|it| it.ip_address.clone()).collect(),
+            ..Self::new(
+                (&task.task_id).into(),
+                task.discovery.as_ref(),
+                &task.resources,
+            )
+        }
+    }
+
     /// Describes a task with these fields.
     pub fn new(id: TaskId, discovery: Option<&DiscoveryInfo>, resources: &[Resource]) -> Self {
         let ports = discovery.and_then(|it| it.ports.as_ref());
@@ -172,6 +194,7 @@ impl AdoptedTask {
                 .flat_map(|it| &it.labels)
                 .filter_map(UsedPort::of)
                 .collect(),
+            addresses: Vec::new(),
             fingerprint: version.filter(|it| crate::spec::is_fingerprint(it)),
         }
     }

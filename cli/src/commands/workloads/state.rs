@@ -297,18 +297,11 @@ async fn adopt(
     let adoption = if volumes.is_empty() {
         let unknown: Restored = scheduler.get("unknown").await?;
         let own = BTreeSet::from_iter(unknown.tasks_of(name).map(|(id, _)| id));
-        let describe = |it: &Task| {
-            AdoptedTask::new(
-                TaskId::from(&it.task_id),
-                it.discovery.as_ref(),
-                &it.resources,
-            )
-        };
         let tasks = active_tasks(scheduler.cluster).await?;
         Adoption::Tasks(
             tasks
                 .iter()
-                .map(describe)
+                .map(AdoptedTask::of)
                 .filter(|it| own.contains(&it.id))
                 .collect(),
         )

@@ -48,7 +48,7 @@ impl<'a> Routes<'a> {
     pub(super) fn new(service: &'a Workload, situation: &Situation<'a>) -> Self {
         let ports = &situation.ports;
         let backends = service.is_member().then(|| {
-            let receivers = choose_receivers(service, situation);
+            let receivers = choose_receivers(service, service.tasks().collect(), situation);
             Backends::new(service, &receivers, situation.network.clone())
         });
         let mut routes = Self {
@@ -58,14 +58,19 @@ impl<'a> Routes<'a> {
             backends,
             contested: None,
         };
-        let receivers = OnceCell::new();
+        let (of_cluster, of_machines) = (OnceCell::new(), OnceCell::new());
         for (port, key) in numbers(service, ports.config) {
             if let Some(owner) = ports.owners.get(&port).filter(|it| **it != service.name) {
                 let reason = format!("{owner} publishes it");
                 routes.contested = Some(PortFault::Taken { port, reason });
                 continue;
             }
-            let receivers = receivers.get_or_init(|| choose_receivers(service, situation));
+            let receivers = if port.is_loopback {
+                of_machines.get_or_init(|| choose_on_each_machine(service, situation))
+            } else {
+                of_cluster
+                    .get_or_init(|| choose_receivers(service, service.tasks().collect(), situation))
+            };
             let all = receivers.iter();
             let addresses = Arc::from_iter(all.filter_map(|it| address(service, it, port, &key)));
             let route = Route {
@@ -191,9 +196,29 @@ fn numbers(service: &Workload, config: &ProxyConfig) -> BTreeMap<PublishedPort, 
     given.chain(own).collect()
 }
 
-/// Returns the available instances. Without any, returns those that may run, and prefers those that have worked,
+/// Chooses the receivers of a loopback port. An available instance on another machine is of no use there.
+fn choose_on_each_machine<'a>(
+    service: &'a Workload,
+    situation: &Situation<'_>,
+) -> Vec<&'a Instance> {
+    let mut machines = BTreeMap::<_, Vec<_>>::new();
+    for instance in service.tasks() {
+        machines
+            .entry(instance.agent.address())
+            .or_default()
+            .push(instance);
+    }
+    let choose = |own| choose_receivers(service, own, situation);
+    machines.into_values().flat_map(choose).collect()
+}
+
+/// Returns the available ones of some instances. Without any, returns those that may run, and prefers those that have worked,
 /// as an adopted one has.
-fn choose_receivers<'a>(service: &'a Workload, situation: &Situation<'_>) -> Vec<&'a Instance> {
+fn choose_receivers<'a>(
+    service: &Workload,
+    mut instances: Vec<&'a Instance>,
+    situation: &Situation<'_>,
+) -> Vec<&'a Instance> {
     let may_run = |it: &&Instance| {
         it.goal == Goal::Run
             && it.started.is_some()
@@ -212,10 +237,10 @@ fn choose_receivers<'a>(service: &'a Workload, situation: &Situation<'_>) -> Vec
             service.proven_at(it).is_some() || it.was_adopted(),
         )
     };
-    let best = service.tasks().filter(may_run).map(rank).max();
-    let all = service.tasks().filter(may_run);
-    all.filter(|it| Some(rank(it)) == best || keeps_requests(it))
-        .collect()
+    instances.retain(may_run);
+    let best = instances.iter().copied().map(rank).max();
+    instances.retain(|it| Some(rank(it)) == best || keeps_requests(it));
+    instances
 }
 
 /// Returns the address of the port that an instance's own version publishes as `port`, or else of the one with

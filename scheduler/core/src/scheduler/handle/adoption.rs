@@ -285,6 +285,7 @@ impl Adopter<'_> {
             volumes,
             group_volumes,
             // So its ports lead to it from the first moment.
+            addresses: first.addresses.clone(),
             phase: Phase::Running,
             started: Some(self.now),
             health: vec![Health::default(); service.map_or(0, |it| it.health_checks.len())],

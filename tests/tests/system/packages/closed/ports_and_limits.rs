@@ -126,7 +126,7 @@ fn the_quota_bounds_memory(server: &Machine) {
             "mesos deploy - <<'END'
 {kind}: shop/{name}
 image: busybox
-command: dd if=/dev/zero bs={megabytes}M count=1 | (head -c1 > /dev/null; touch /full; sleep 1000)
+command: /bin/busybox dd if=/dev/zero bs={megabytes}M count=1 | (head -c1 > /dev/null; touch /full; sleep 1000)
 limits: {{cpus: unlimited, mem: unlimited}}
 {}
 END",
@@ -142,17 +142,17 @@ END",
 
     deploy("service", "modest", 100);
     server.wait_until(&as_ann("mesos exec shop/modest -- test -e /full"));
-    let holder = server.run("pgrep -f '^dd .*bs=100M'");
+    let holder = server.run("pgrep -f '^/bin/busybox dd .*100M'");
     let score = server.run(&format!("cat /proc/{holder}/oom_score_adj"));
     assert!(score.parse::<u32>().unwrap() > 900, "{score}");
     server.run("systemctl restart mesos-agent");
     await_agent(server, 1);
     deploy("job", "together", 200);
     await_failure("together", "on this machine, and its quota is 256 MB");
-    assert_eq!(server.run("pgrep -f '^dd .*bs=100M'"), holder);
+    assert_eq!(server.run("pgrep -f '^/bin/busybox dd .*100M'"), holder);
 
     server.run("mesos teams add shop --quota='cpus:1;mem:1024'");
     deploy("service", "large", 400);
     server.wait_until(&as_ann("mesos exec shop/large -- test -e /full"));
-    assert_eq!(server.run("pgrep -f '^dd .*bs=100M'"), holder);
+    assert_eq!(server.run("pgrep -f '^/bin/busybox dd .*100M'"), holder);
 }

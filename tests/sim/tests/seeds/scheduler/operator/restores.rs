@@ -147,9 +147,7 @@ impl Operator {
                 }
                 continue;
             }
-            let describe = |it: &&Task| {
-                AdoptedTask::new((&it.task_id).into(), it.discovery.as_ref(), &it.resources)
-            };
+            let describe = |it: &&Task| AdoptedTask::of(it);
             let mut adopt = request("POST", format!("/v1/adopt/{name}"));
             adopt.body = json!(Adoption::Tasks(own.iter().map(describe).collect()));
             let Reply::Answered(status, body) = self.send(adopt).await else {
