@@ -83,8 +83,9 @@ fn a_member_needs_no_further_right() {
     ports_answer_where_they_should(server, other);
     the_quota_bounds_memory(server);
 
-    let _local = other.spawn_as("root", "exec mesos-local");
-    other.wait_until("mesos status");
+    // Without this file, commands ask 127.0.0.1.
+    let local = other.spawn_as("root", "rm /etc/mesos/zk; exec mesos-local");
+    local.wait_for_line("Ready");
     other.run(SERVICE);
     await_answers(other, &format!("{ON_LOOPBACK} udp:127.0.0.1:514"));
     let closed = "python3 /srv/probe.py {tcp,udp}:10.0.0.2:15432";
