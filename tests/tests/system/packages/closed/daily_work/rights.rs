@@ -125,7 +125,7 @@ fn follow_the_remedies(office: &Office) {
         "ports: [{publish: 80}]",
         "ports: [{publish: 443}]",
         "volumes: [{path: data, host: /srv/shop}]",
-        "limits: {mem: unlimited}",
+        "mem: 1",
         "uses: [/blog/db]",
     ];
     for keys in granted {

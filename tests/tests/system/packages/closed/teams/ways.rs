@@ -42,7 +42,7 @@ pub(super) const WAYS: &[(&str, Access, &str)] = &[
     ("commands", Access::Widen, "deploy 'user: root'"),
     ("commands", Access::Widen, "deploy 'image: busybox, volumes: [{path: /host, host: /etc}]'"),
     ("commands", Access::Widen, "deploy 'fetch: /etc/passwd'"),
-    ("commands", Access::Widen, "deploy 'limits: {mem: unlimited}'"),
+    ("commands", Access::Widen, "deploy 'mem: 1'"),
     ("commands", Access::Operate, "mesos quota set teams/$TEAM --limit='cpus:2;mem:2048'"),
     ("commands", Access::Operate, "mesos teams add $TEAM friend"),
     ("scheduler's API", Access::See, "reveals $SCHEDULER v1/{workloads,secrets,volumes,unknown}"),
