@@ -68,11 +68,7 @@ pub(super) fn apply(parts: &TaskParts<'_>, info: &mut TaskInfo) {
     let kept = files::kept(&task.files);
     let has_settings = !settings.is_empty() || !kept.is_empty();
     if has_settings || checks.any(|it| matches!(it.probe, Probe::Program(_))) {
-        let requirement = command_info::Uri {
-            value: REQUIREMENT_URI.to_owned(),
-            ..command_info::Uri::default()
-        };
-        command.uris.insert(0, requirement);
+        require_recent_agent(command);
     }
     // No image's author has written a shell command, and as process 1 its programs would ignore SIGTERM.
     let is_as_written = image.docker_defaults && !matches!(task.command, Command::Shell(_));
@@ -89,6 +85,17 @@ pub(super) fn apply(parts: &TaskParts<'_>, info: &mut TaskInfo) {
             key: LABEL.to_owned(),
             value: serde_json::to_string(&for_agent).ok(),
         });
+    }
+}
+
+/// Makes a task fail on agents before 1.13, which would run it wrongly.
+pub(super) fn require_recent_agent(command: &mut v1::CommandInfo) {
+    if command.uris.iter().all(|it| it.value != REQUIREMENT_URI) {
+        let requirement = command_info::Uri {
+            value: REQUIREMENT_URI.to_owned(),
+            ..command_info::Uri::default()
+        };
+        command.uris.insert(0, requirement);
     }
 }
 

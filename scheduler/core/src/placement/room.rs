@@ -146,7 +146,7 @@ impl Room {
             let id = allotment.volumes.get(&volume.path);
             let id = id.ok_or(Shortage::Volume)?;
             let resource = if volumes.contains_key(&volume.path) {
-                self.volumes.get(id).ok_or(Shortage::Volume)?.to_proto()
+                self.share(id, volume)?
             } else {
                 let choice = task.disk_of(volume);
                 let disk = self.find_space(&draft.usable, choice, megabytes)?;

@@ -67,6 +67,10 @@ pub(crate) fn task_info(parts: &TaskParts<'_>, resources: Vec<v1::Resource>) -> 
     let identity = parts.identity();
     if let Some(command) = &mut info.command {
         command.user = identity.user.map(str::to_owned);
+        // Earlier agents change the owner of a shared volume, and enforce the 1 MB of a volume without a size.
+        if spec.task.has_group_volumes() || spec.task.disks.values().any(|it| it.is_unsized) {
+            image::require_recent_agent(command);
+        }
     }
     if let Some(user) = identity.image_user {
         info.labels.get_or_insert_default().labels.push(v1::Label {

@@ -130,8 +130,12 @@ impl Room {
             volume: Some(super::container::mount(volume)),
             source: created.disk.take().and_then(|disk| disk.source),
         }));
+        // Mesos creates no read-only volume. Only a task can ask for that mode.
+        let mut writable = created.clone();
+        let place = writable.disk.as_mut()?.volume.as_mut()?;
+        place.set_mode(v1::volume::Mode::Rw);
         let create = Some(operation::Create {
-            volumes: vec![created.clone()],
+            volumes: vec![writable],
         });
         operations.push(Operation {
             create,
@@ -168,7 +172,7 @@ impl Room {
         })
     }
 
-    /// Returns the resource by which a task gets an offered copy of a group's volume at `folder`.
+    /// Returns the resource by which a task gets an offered volume at `folder`, in that folder's mode.
     pub(crate) fn share(&self, id: &VolumeId, folder: &Volume) -> Result<v1::Resource, Shortage> {
         let mut resource = self.volumes.get(id).ok_or(Shortage::Volume)?.to_proto();
         resource.disk.get_or_insert_default().volume = Some(super::container::mount(folder));

@@ -165,9 +165,15 @@ fn container(field: &Field<'_>, volumes: &[Volume], network: &Network) -> Option
         pull.forbid("needs an 'image'");
         login.forbid("needs an 'image'");
     }
-    let is_secret = |it: &Volume| matches!(it.source, VolumeSource::Secret(_));
-    let needs_mesos = login.is_set() || volumes.iter().any(is_secret);
-    let needs_mesos = needs_mesos || files::any_is_kept(&field.get("files"));
+    let is_beyond_docker = |it: &Volume| {
+        matches!(
+            it.source,
+            VolumeSource::Secret(_) | VolumeSource::Group { .. }
+        )
+    };
+    let needs_mesos = login.is_set()
+        || volumes.iter().any(is_beyond_docker)
+        || files::any_is_kept(&field.get("files"));
     let usual = if image.is_some() && !needs_mesos {
         Engine::Any
     } else {

@@ -37,6 +37,8 @@ enum Content {
 #[derive(Default)]
 struct Uses {
     count: usize,
+    /// Whether any of them is writable. Otherwise the folder in the sandbox is read-only, too.
+    is_written: bool,
     megabytes: Option<u64>,
 }
 
@@ -87,13 +89,20 @@ pub(super) fn read(list: &Field<'_>) -> (Vec<Volume>, BTreeMap<String, DiskChoic
         });
     }
     volumes.extend(mounts);
-    volumes.extend(
-        (named.into_iter()).map(|(name, Uses { megabytes, .. })| Volume {
+    volumes.extend((named.into_iter()).map(
+        |(
+            name,
+            Uses {
+                megabytes,
+                is_written,
+                ..
+            },
+        )| Volume {
             path: GroupVolume::folder_for(&name),
-            read_only: false,
+            read_only: !is_written,
             source: VolumeSource::Group { name, megabytes },
-        }),
-    );
+        },
+    ));
     (volumes, disks)
 }
 
@@ -124,6 +133,7 @@ fn entry(field: &Field<'_>, named: &mut BTreeMap<String, Uses>) -> Option<Entry>
                 size.refuse(format!("must be the same wherever '{name}' has one"));
             }
             (uses.count, uses.megabytes) = (uses.count + 1, uses.megabytes.or(megabytes));
+            uses.is_written |= !read_only;
             let subpath = subpath.parse("a relative path without '..'", inner_path);
             Content::Named { name, subpath }
         }

@@ -98,3 +98,13 @@ fn a_wrong_volume_is_refused_at_its_place() {
         assert!(found.contains(expected), "{volumes}: {found}");
     }
 }
+
+#[test]
+fn a_groups_volume_is_not_for_docker_and_is_writable_only_if_a_mount_is() {
+    let found = mistakes(&format!("{ALL}containerizer: docker"));
+    assert!(found.contains("needs `containerizer: mesos`"), "{found}");
+    let reader = workload(&ALL.replace("site.json}", "site.json, read_only: true}"));
+    let folders = reader.spec().task.group_volumes();
+    let modes: Vec<_> = folders.map(|it| (it.name, it.folder.read_only)).collect();
+    assert_eq!(modes, [("logs", false), ("html", true)]);
+}

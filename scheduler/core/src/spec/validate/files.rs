@@ -122,13 +122,8 @@ fn changes_problem(file: &File, task: &Task) -> Option<String> {
         .chain(task.image_settings.tmpfs.keys());
     let above = mounts.filter(|it| Path::new(path).starts_with(it));
     let innermost = above.max_by_key(|it| Path::new(it).components().count());
-    let is_folder = |name: Option<&str>| task.volumes.iter().any(|it| Some(&*it.path) == name);
-    let is_persistent = |it: &crate::spec::Volume| matches!(&it.source, crate::spec::VolumeSource::Host(data) if is_folder(data.split('/').next()));
-    let is_persistent = task
-        .volumes
-        .iter()
-        .any(|it| Some(&it.path) == innermost && is_persistent(it));
-    (!is_persistent).then(|| {
+    let mut persistent = task.persistent_mounts();
+    (!persistent.any(|(it, _)| Some(&it.path) == innermost)).then(|| {
         format!("'{path}' is in no persistent volume, which 'keep' needs: add {{path: {path}}} to 'volumes'")
     })
 }

@@ -32,6 +32,9 @@ impl Problems {
                     let is_valid = GroupVolume::is_name(name) && names.insert(name);
                     let message = format!("needs {}, used once", GroupVolume::NAME_RULE);
                     self.require(is_valid, &field("source"), &message);
+                    // Docker would follow the links that another task puts into the volume.
+                    let message = "a volume with a 'name' needs `containerizer: mesos`";
+                    self.require(task.engine() == Engine::Mesos, "volumes", message);
                 }
                 VolumeSource::Secret(_) => {
                     let message =
