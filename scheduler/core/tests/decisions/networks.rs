@@ -23,7 +23,7 @@ pub(crate) fn cluster(agents: usize) -> Cluster {
     cluster
 }
 
-fn private(mut spec: Spec) -> Spec {
+pub(crate) fn private(mut spec: Spec) -> Spec {
     spec.task.private_network = Some(PrivateNetwork::default());
     spec.task.network = Network::Bridge;
     spec.task.container = Some(Container {

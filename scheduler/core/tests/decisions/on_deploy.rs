@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 
 use messages::v1::TaskState;
 use scheduler_core::request::{Change, Request};
-use scheduler_core::spec::{After, Job, Spec, Trigger};
+use scheduler_core::spec::{After, Job, Restart, Spec, Trigger};
 use scheduler_core::state::{Obstacle, Outcome, RunResult, Stage};
 
 use crate::cluster::{Cluster, job, name, put, service};
 use crate::gates::{force, launches, task_of};
+use crate::group_volumes::with;
+use crate::networks::{self, private};
 use crate::rollouts::with_and_without_failovers;
 
 fn on_deploy(command: &str, services: &[&str], jobs: &[&str]) -> Spec {
@@ -254,4 +256,33 @@ fn a_service_can_wait_for_the_start_of_a_job() {
         end(cluster, "slow", TaskState::TaskFinished);
         assert_eq!(cluster.finish(&id, |_| {}), Outcome::Succeeded);
     });
+}
+
+#[test]
+fn a_chain_shares_a_volume_and_a_private_network() {
+    let cluster = &mut networks::cluster(3);
+    let file = |web| {
+        let init = service("work", 1, |it| {
+            it.restart = Restart::OnFailure;
+            it.jobs.push(name("shop/migrate"));
+        });
+        let parts = [
+            ("shop/db", service("db", 1, |_| {})),
+            ("shop/migrate", on_deploy("work", &["shop/db"], &[])),
+            ("shop/init", init),
+            (
+                "shop/web",
+                service(web, 1, |it| it.dependencies.push(name("shop/init"))),
+            ),
+        ];
+        parts
+            .map(|(name, spec)| put(name, with(private(spec), &["data"])))
+            .into()
+    };
+    assert_eq!(outcome(cluster, file("v1")), Outcome::Succeeded);
+    cluster.restart_after(std::time::Duration::from_secs(60));
+    assert_eq!(outcome(cluster, file("v2")), Outcome::Succeeded);
+    assert_eq!(launches(cluster), ["db", "work", "work", "v1", "v2"]);
+    let agent = &cluster.launched[0].agent_id;
+    assert!(cluster.launched.iter().all(|it| it.agent_id == *agent));
 }

@@ -16,7 +16,7 @@ const EXPECTED: [&str; 6] = [
     "Crash of master",
     "DeployAgain",
     "PowerLoss of agent",
-    "Restore",
+    "PutBack",
     "Rollback",
 ];
 
