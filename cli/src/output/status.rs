@@ -22,8 +22,12 @@ pub(crate) fn overview(all: Vec<Status>) -> String {
 
 /// Returns the name, kind and state of a workload.
 pub(crate) fn row(status: Status) -> [String; 3] {
-    if let Some((volume, _)) = status.name.rsplit_once('#').filter(|_| status.is_volume) {
-        return [volume.to_owned(), "volume".to_owned(), status.summary];
+    if status.is_volume {
+        return [
+            status.shown_name().to_owned(),
+            "volume".to_owned(),
+            status.summary,
+        ];
     }
     let kind = if status.is_job { "job" } else { "service" };
     [status.name, kind.to_owned(), polish(&status.summary)]

@@ -131,13 +131,23 @@ pub(crate) fn find<'a>(state: &'a State, path: &[&str]) -> Result<&'a Workload, 
     let name = name(path)?;
     let unknown = || {
         let mut present = state.workloads.values().filter(|it| !it.is_removed);
+        let is_volume = |it: &Name| it.kept_volume() == Some(name.as_str());
         let advice = match present.find(|it| it.name.is_within(&name)) {
             Some(member) => Some(format!(
                 ". It is a group: name one of its members, such as '{}'",
                 member.name
             )),
-            None => similar_name(&name, state.workloads.keys())
-                .map(|it| format!(". Did you mean '{it}'?")),
+            None if state.workloads.keys().any(is_volume) => {
+                Some(". It is a volume: see `mesos volumes`".to_owned())
+            }
+            None => similar_name(
+                &name,
+                state
+                    .workloads
+                    .keys()
+                    .filter(|it| it.kept_volume().is_none()),
+            )
+            .map(|it| format!(". Did you mean '{it}'?")),
         };
         let advice = advice.unwrap_or_default();
         Error::new(404, format!("No service or job is called '{name}'{advice}"))

@@ -243,6 +243,12 @@ fn rough(time: Duration) -> String {
 }
 
 impl Status {
+    /// Returns the name that users know: for a group's volume, that of the volume.
+    pub fn shown_name(&self) -> &str {
+        let volume = self.name.rsplit_once('#').filter(|_| self.is_volume);
+        volume.map_or(&self.name, |it| it.0)
+    }
+
     /// Summarizes a workload, without the lists.
     pub fn brief(workload: &Workload, now: Timestamp) -> Self {
         let spec = workload.spec();

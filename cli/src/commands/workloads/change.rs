@@ -206,7 +206,7 @@ impl Remove {
             secret::remove_all(scheduler, &detached::secret_prefix(&batch.name)).await?;
         }
         self.watch.follow(scheduler, receipt.deployment).await?;
-        (all.iter()).try_for_each(|it| print_text(&format!("Removed {}\n", it.name)))
+        (all.iter()).try_for_each(|it| print_text(&format!("Removed {}\n", it.shown_name())))
     }
 }
 

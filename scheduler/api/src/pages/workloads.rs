@@ -136,9 +136,10 @@ impl Row<'_> {
 
     fn name(&self) -> Cell {
         let link = self.visit.link(&self.workload.name);
+        let name = self.status.shown_name();
         Cell {
-            tooltip: self.status.name.clone(),
-            ..Cell::link(&self.status.name, Some(link)).with_note(shorten(&self.status.command))
+            tooltip: name.to_owned(),
+            ..Cell::link(name, Some(link)).with_note(shorten(&self.status.command))
         }
     }
 

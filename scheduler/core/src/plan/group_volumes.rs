@@ -62,7 +62,7 @@ impl Site<'_> {
         if plan.launch.iter().any(|it| !matches!(it, Launch::Again(_))) {
             plan.misfit = plan.misfit.take().or(self.misfit.clone());
         }
-        reason.or(self.absence.clone())
+        self.absence.clone().or(reason)
     }
 
     /// Returns whether an instance is on another agent than the volumes. One that has had them there may only be late in

@@ -333,9 +333,10 @@ fn a_successor_waits_for_proof_of_the_end_also_under_another_name() {
             sharer("pg", 1, &["data"]),
         ]);
         cluster.pass(100);
+        // Seed 201 of the simulator: the reason is the one that a user can do something about.
         assert_eq!(
             cluster.workload("shop/pg").obstacle,
-            Some(Obstacle::VolumeBusy(name("shop/db")))
+            Some(Obstacle::AgentAway(host))
         );
         cluster.heal();
         assert_eq!(
@@ -439,6 +440,25 @@ fn an_abandoned_volume_that_returns_does_not_split_its_sharers() {
         trigger(cluster, "shop/dump");
         assert_eq!(results(cluster, "shop/dump").len(), 2);
         assert_eq!(copy(cluster, "a").agent.id, copy(cluster, "b").agent.id);
+    });
+}
+
+/// Seed 135 of the simulator.
+#[test]
+fn a_copy_that_returns_never_displaces_the_one_in_use() {
+    with_and_without_failovers(2, |cluster| {
+        cluster.deploy(sharer("x", 1, &["a"]));
+        for _ in 0..3 {
+            cluster.cut_off(&copy(cluster, "a").agent.host.clone());
+            cluster.pass(10);
+            cluster.request(Request::Abandon(name("shop/x"))).unwrap();
+            cluster.pass(30);
+            let used = id_of(cluster, "a");
+            cluster.heal();
+            cluster.pass(700);
+            assert_eq!(id_of(cluster, "a"), used);
+            assert_eq!((mounted(cluster), copies(cluster)), ([used].into(), 2));
+        }
     });
 }
 

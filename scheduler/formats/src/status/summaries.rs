@@ -182,7 +182,7 @@ pub(super) fn obstacle_summary(obstacle: &Obstacle) -> String {
         Obstacle::VolumeMissing(host) => format!("its volume on {host} is missing"),
         Obstacle::VolumesMoving(host) => format!("its volumes are moving to {host}"),
         Obstacle::VolumesApart(one, other) => format!("its volumes are on {one} and on {other}"),
-        Obstacle::VolumeBusy(name) => format!("waiting until a task of {name} has left its volume"),
+        Obstacle::VolumeBusy(name) => format!("waiting for a task of {name} to leave its volume"),
         Obstacle::Ending(host) => format!("waiting for its task on {host} to end"),
         Obstacle::NetworkBehind(host) => format!("waiting until {host} reaches it in the network"),
         Obstacle::MostFailing => "most instances fail, so one is replaced at a time".to_owned(),

@@ -82,10 +82,26 @@ pub(super) fn take(
     for copy in created {
         copy.record(store, false, turn);
     }
+    promote_spares(store, name, &spec.task);
     for (keeper, copy) in untouched(store, name, &spec.task, &allotment.group_volumes) {
         store.edit_instance(&keeper, &copy.id, |it| it.launches += 1);
     }
     Ok(allotment)
+}
+
+/// Makes the copies that a task gets no spares any more, so that no copy that returns later takes their place.
+fn promote_spares(store: &mut Store, sharer: &Name, task: &Task) {
+    for volume in task.group_volumes() {
+        let spare = store.keeper(sharer, volume.name).and_then(|keeper| {
+            let copy = keeper.current_copy()?;
+            (keeper.spares.contains(&copy.id)).then(|| (keeper.name.clone(), copy.id.clone()))
+        });
+        if let Some((name, copy)) = spare
+            && let Some(keeper) = store.edit(&name)
+        {
+            keeper.spares.retain(|it| *it != copy);
+        }
+    }
 }
 
 /// Returns the task of a keeper: no program, and the volume as its only own.
