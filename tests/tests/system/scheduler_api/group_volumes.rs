@@ -19,7 +19,13 @@ fn place(site: &Site, volume: &str) -> (String, PathBuf) {
     let mut all = all.as_array().unwrap().iter();
     let copy = all.find(|it| it["service"] == volume && it["is_current"] == true);
     let text = |key: &str| copy.unwrap()[key].as_str().unwrap().to_owned();
-    (text("host"), text("folder").into())
+    let agent = if text("host") == "second" {
+        "agent-2"
+    } else {
+        "agent-1"
+    };
+    let work_dir = site.cluster.folder.path().join(agent);
+    (text("host"), work_dir.join(text("folder")))
 }
 
 /// Waits until a volume's log has these names, in any order.
@@ -53,6 +59,10 @@ fn sharers_move_together_and_only_the_removal_of_their_group_deletes_the_data() 
     let list = site.mesos(0, "volumes", "");
     assert_has(&list, "shop/php, shop/web");
     assert_eq!(list.lines().count(), 3, "{list}");
+    assert_has(
+        &site.mesos(1, "volumes destroy shop/data --yes", ""),
+        "shop/db",
+    );
 
     // The move of one sharer takes all along.
     assert_has(&site.mesos(1, "drain 127.0.0.1", ""), "`mesos volumes move");
@@ -73,6 +83,7 @@ fn sharers_move_together_and_only_the_removal_of_their_group_deletes_the_data() 
     site.mesos(0, "remove shop/php", "");
     assert_has(&site.mesos(0, "volumes", ""), "(shop/html: left)");
     assert_has(&site.mesos(0, "status", ""), "shop/html");
+    assert_has(&site.mesos(1, "status shop/html", ""), "It is a volume");
     site.mesos(0, &export, "");
     site.deploy(0, &sharer("new", 1, "{path: at-c, name: html}"));
     await_log(&site, "shop/html", "new php php web web web web");
@@ -80,7 +91,6 @@ fn sharers_move_together_and_only_the_removal_of_their_group_deletes_the_data() 
     let import = format!("volumes import shop/html {} --replace", archive.display());
     site.mesos(0, &import, "");
     await_log(&site, "shop/html", "php php web web web web");
-    site.mesos(1, "volumes destroy shop/data --yes", "");
 
     let (_, folder) = place(&site, "shop/data");
     assert_has(&site.mesos(1, "remove shop", ""), "--destroy-volumes");

@@ -351,6 +351,9 @@ impl Operator {
             Err((409, _)) => {}
             // The service that it uses was removed, or its first deployment was undone.
             Err((422, body)) if body["details"][0]["path"] == "/(0)/uses" => {}
+            Err((422, body))
+                if body.to_string().contains("`mesos volumes move ")
+                    && self.has_lost_an_agent() => {}
             Err((status, body)) => {
                 let text = format!("{action} of {all:?} was refused with {status}: {body}");
                 self.scene.observer.complain("operator", text);
@@ -520,6 +523,7 @@ impl Operator {
                 .call("GET", "/v1/volumes".to_owned())
                 .await
                 .unwrap_or_default();
+            self.join_volumes(&volumes).await;
         }
         observer.with_rules(|rules| {
             rules.report = Some(Report {

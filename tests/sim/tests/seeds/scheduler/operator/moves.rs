@@ -39,6 +39,34 @@ impl Operator {
             .filter(|it| volume["agent_id"] != it.as_str())
             .collect();
         let (from, to) = (volume["id"].as_str()?, others.choose(&mut self.rng)?);
+        self.move_to(from, to.as_str(), copy_time, end).await
+    }
+
+    /// Brings a group's volumes together, if the loss of an agent has left their current copies on several.
+    pub(super) async fn join_volumes(&mut self, list: &Value) -> Option<()> {
+        let mut current = list
+            .as_array()?
+            .iter()
+            .filter(|it| it["is_current"] == true);
+        let first = current.next()?;
+        let other = current.find(|it| it["host"] != first["host"])?;
+        self.has_lost_an_agent().then_some(())?;
+        let (from, to) = (other["id"].as_str()?, first["agent_id"].as_str()?);
+        self.move_to(from, to, PAUSE, MoveEnd::Finish).await
+    }
+
+    pub(super) fn has_lost_an_agent(&self) -> bool {
+        let observer = &self.scene.observer;
+        observer.with_rules(|it| it.truth.agent_ids.keys().any(|id| it.truth.is_former(id)))
+    }
+
+    async fn move_to(
+        &mut self,
+        from: &str,
+        to: &str,
+        copy_time: Duration,
+        end: MoveEnd,
+    ) -> Option<()> {
         let path = format!("/v1/volumes/{from}/move");
         let begun = self.call("POST", format!("{path}?to={to}")).await?;
         let id = begun["id"].as_str()?;

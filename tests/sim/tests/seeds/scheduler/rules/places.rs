@@ -41,8 +41,29 @@ fn is_new(id: &str, truth: &Truth) -> bool {
     volume.first_sent == truth.now && !volume.has_data && !truth.copies.contains_key(id)
 }
 
+/// Returns another copy of a group's volume that the scheduler knows to be in use.
+fn other_copy_in_use<'a>(name: &str, id: &str, truth: &'a Truth) -> Option<&'a String> {
+    let is_known = |it: &&Task| {
+        it.runs()
+            && it.lost.is_none()
+            && !truth.is_former(&it.launch.agent_id)
+            && !truth.is_forgotten(it)
+    };
+    let mut copies = truth
+        .tasks
+        .values()
+        .filter(is_known)
+        .flat_map(|it| &it.launch.shared);
+    copies.find(|it| {
+        it.starts_with(name) && *it != id && !may_be_deleted(it, &truth.volumes[*it], truth)
+    })
+}
+
 fn check_shared(task: &TaskId, id: &str, truth: &Truth) -> Option<String> {
     let (name, _) = id.split_once(".volume-")?;
+    if let Some(other) = other_copy_in_use(name, id, truth) {
+        return Some(format!("{task} gets {id}, while a sharer runs on {other}"));
+    }
     let mut kept = kept_volumes(BACKUP, truth);
     let other = kept.find(|it| it.starts_with(name) && is_new(id, truth));
     let excuses = [(other.is_some() && truth.is_put_back_invisible(), PUT_BACK)];
