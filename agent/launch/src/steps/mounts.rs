@@ -7,7 +7,7 @@ use nix::sched::CloneFlags;
 use rustix::mount::MountFlags;
 
 use super::{StepError, failed, first_process, root};
-use crate::info::{LaunchInfo, Source, Tmpfs, Volume};
+use crate::info::{LaunchInfo, Root, Source, Tmpfs, Volume};
 use crate::path_walk::Missing;
 use crate::system::System;
 
@@ -100,22 +100,43 @@ fn mount_volumes<S: System>(
         if matches!(volume.source, Source::Tmpfs(_)) {
             create_in_tmpfs(system, &targets, volume, all()).map_err(step(volume))?;
         }
-        if !volume.read_only {
-            continue;
-        }
-        // Afterwards no mount point can be created in it. A read-only folder that is not the task's own stays as it is.
+        // A folder that is not the task's own gets its mount points later, and none if it is read-only by then.
         let is_own = matches!(&volume.source, Source::Sandbox { sandbox: it, .. } if it == sandbox);
         if let Some(image) = image.filter(|_| is_own || volume.is_filled) {
             for (inner, missing) in directly_inside(volume, all()) {
-                root::open_again(system, image, &inner.target, missing).map_err(step(inner))?;
+                create_inside(system, image, volume, &inner.target, missing)
+                    .map_err(step(inner))?;
             }
         }
-        // Opened again, to get the folder of the new mount instead of the one below it.
-        let mounted = targets.open(system, volume, Missing::Fail);
-        let protected = mounted.and_then(|it| system.make_read_only(&it));
-        protected.map_err(step(volume))?;
+        if volume.read_only {
+            // Opened again, to get the folder of the new mount instead of the one below it.
+            let mounted = targets.open(system, volume, Missing::Fail);
+            let protected = mounted.and_then(|it| system.make_read_only(&it));
+            protected.map_err(step(volume))?;
+        }
     }
     Ok(())
+}
+
+/// Creates a mount point in a volume that has just been mounted. A persistent volume may belong to the user of another
+/// image. As in Docker, root then creates it, but nowhere else than in that volume.
+fn create_inside<S: System>(
+    system: &mut S,
+    image: (&Root, &S::Place),
+    outer: &Volume,
+    target: &Path,
+    missing: Missing,
+) -> io::Result<()> {
+    match (
+        root::open_again(system, image, target, missing),
+        target.strip_prefix(&outer.target),
+    ) {
+        (Err(_), Ok(inner)) if outer.is_filled => {
+            let volume = system.open_in_root(image.1, &outer.target, Missing::Fail)?;
+            system.open_in_root(&volume, inner, missing).map(drop)
+        }
+        (opened, _) => opened.map(drop),
+    }
 }
 
 /// Returns the volumes whose targets are in `outer`, with no other volume between them. Outer ones must come first.

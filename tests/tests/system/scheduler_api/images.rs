@@ -59,11 +59,11 @@ struct Machine {
 
 impl Machine {
     fn start() -> Option<Self> {
-        Self::with_user("root")
+        Self::with_flag("--user=root")
     }
 
-    /// Starts one whose scheduler has this user.
-    fn with_user(user: &str) -> Option<Self> {
+    /// Starts one whose scheduler has this flag.
+    fn with_flag(flag: &str) -> Option<Self> {
         // The default bridge needs the same plugins.
         Networks::create()?;
         let (network, folder) = (Network::create(1)?, tempfile::tempdir().unwrap());
@@ -74,7 +74,7 @@ impl Machine {
             Process::start(daemon(host, "mesos-scheduler").args([
                 format!("--master={master}"),
                 format!("--work_dir={path}/scheduler"),
-                format!("--user={user}"),
+                flag.to_owned(),
             ])),
         ];
         Some(Self {

@@ -16,15 +16,20 @@ use super::{Machine, PROVIDER, assert_has, eventually};
 /// Number of files in the image's `/srv`. Their copy takes long enough for launches to overlap.
 const IMAGE_FILES: usize = 300;
 
-/// A machine whose tasks are not root, as those of a team are, and the folder of an application.
+/// The scheduler's flag with which `user` selects any user of a confined image, as in a team.
+const IN_TEAM: &str = "--group_users=shop=nobody";
+/// The flag with which a task has no more rights than its `user`.
+const AS_OWN_USER: &str = "--user=nobody";
+
+/// A machine whose tasks are not root, and the folder of an application.
 struct Shop {
     agent: Agent,
     machine: Machine,
 }
 
 impl Shop {
-    fn start() -> Option<Self> {
-        let machine = Machine::with_user("nobody")?;
+    fn start(flag: &str) -> Option<Self> {
+        let machine = Machine::with_flag(flag)?;
         #[rustfmt::skip]
         let layer = Layer::new()
             .folder("srv").mode(0o775).owner(33, 33)
@@ -88,7 +93,7 @@ impl Shop {
 
 #[test]
 fn sharers_find_one_whole_copy_of_the_image_and_leave_owners_and_modes_alone() {
-    let Some(shop) = Shop::start() else {
+    let Some(shop) = Shop::start(IN_TEAM) else {
         return;
     };
     let look = "echo $(ls -A /srv | wc -l) $(stat -c %u:%a /srv)";
@@ -126,9 +131,12 @@ fn sharers_find_one_whole_copy_of_the_image_and_leave_owners_and_modes_alone() {
 
 #[test]
 fn subpaths_and_nested_mounts_follow_no_link_out_of_a_volume() {
-    let Some(shop) = Shop::start() else {
-        return;
-    };
+    for shop in [IN_TEAM, AS_OWN_USER].into_iter().filter_map(Shop::start) {
+        mount_nested(&shop);
+    }
+}
+
+fn mount_nested(shop: &Shop) {
     shop.write("../conf/own.conf", "own");
     shop.write("../conf/inner/hidden", "");
     shop.write("inner/shown", "");
@@ -160,9 +168,12 @@ fn subpaths_and_nested_mounts_follow_no_link_out_of_a_volume() {
 
 #[test]
 fn kept_files_take_the_users_changes_and_keep_those_of_tasks() {
-    let Some(shop) = Shop::start() else {
-        return;
-    };
+    for shop in [IN_TEAM, AS_OWN_USER].into_iter().filter_map(Shop::start) {
+        keep_files(&shop);
+    }
+}
+
+fn keep_files(shop: &Shop) {
     for name in [
         "conf/both",
         "conf/own",
@@ -211,7 +222,7 @@ fn kept_files_take_the_users_changes_and_keep_those_of_tasks() {
 
 #[test]
 fn a_volume_without_a_size_has_no_quota_and_takes_a_large_import() {
-    let Some(shop) = Shop::start() else {
+    let Some(shop) = Shop::start(IN_TEAM) else {
         return;
     };
     let keys = "volumes: [{path: /data, name: data}]";
