@@ -127,15 +127,16 @@ impl Agent {
         ))
     }
 
-    /// Checks that an isolator enforces the limits that the task sets.
+    /// Checks that an isolator enforces the limits that the task sets. An infinite one needs none.
     fn check_limits(&self, task: &v1::TaskInfo) -> Result<(), Refusal> {
         let of_executor = task.executor.as_ref().and_then(|it| it.container.as_ref());
+        let limits = |name: &str| task.limits.get(name).is_some_and(|it| it.value.is_finite());
         let message = if is_docker(of_executor.or(task.container.as_ref())) {
             return Ok(());
-        } else if task.limits.contains_key("cpus") && !self.config.cpu_limits {
+        } else if limits("cpus") && !self.config.cpu_limits {
             "CPU limits can only be set on tasks launched in Mesos containers when the agent \
              has loaded the 'cgroups/cpu' isolator"
-        } else if task.limits.contains_key("mem") && !self.config.mem_limits {
+        } else if limits("mem") && !self.config.mem_limits {
             "Memory limits can only be set on tasks launched in Mesos containers when the agent \
              has loaded the 'cgroups/mem' isolator"
         } else {
@@ -230,6 +231,17 @@ mod tests {
         let status = refusal_of(run_message(limited));
         assert_eq!(status.state(), v1::TaskState::TaskLost);
         assert!(status.message().contains("'cgroups/cpu' isolator"));
+    }
+
+    #[test]
+    fn infinite_limits_need_no_isolator() {
+        let (mut task, value) = (command_task("t", "true"), f64::INFINITY);
+        for name in ["cpus", "mem"] {
+            task.limits.insert(name.into(), v1::value::Scalar { value });
+        }
+        let mut world = World::registered();
+        world.message(MasterToAgent::RunTask(run_message(task)));
+        assert_eq!(world.launches().len(), 1);
     }
 
     #[test]
