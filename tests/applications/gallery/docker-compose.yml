@@ -8,6 +8,7 @@ x-service: &service
 services:
   permissions:
     image: php:${VERSION}
+    networks: [internal]
     command: chown www-data:www-data /var/www/media /var/www/html/cache
     volumes:
       - ./public:/var/www/html
@@ -23,12 +24,16 @@ services:
     volumes:
       - ./public:/var/www/html
       - media:/var/www/media
+    healthcheck:
+      test: nc 127.0.0.1 9000 < /dev/null
+      interval: 2s
 
   web:
     <<: *service
     image: nginx:${VERSION}
     depends_on:
-      - php
+      php:
+        condition: service_healthy
     ports:
       - 8002:80
     volumes:

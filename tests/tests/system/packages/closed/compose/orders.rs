@@ -33,6 +33,8 @@ fn check(project: &Project) {
     static CHECKS: AtomicUsize = AtomicUsize::new(0);
     let item = format!("rope{}", CHECKS.fetch_add(1, Ordering::Relaxed));
     order(project, &item);
+    // After an outage, instances work before the scheduler knows of them.
+    project.wait_until("for name in redis worker; do mesos exec $GROUP/$name -- true; done");
     let query = "psql -U shop orders -Atc 'SELECT min(item) FROM orders'";
     assert_eq!(project.exec("db", query), "anchor");
     assert_eq!(
