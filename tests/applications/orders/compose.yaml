@@ -63,6 +63,7 @@ services:
   worker:
     <<: *app
     restart: on-failure
+    stop_grace_period: 1s
     depends_on:
       migrate:
         condition: service_completed_successfully
