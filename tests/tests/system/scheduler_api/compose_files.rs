@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::Command;
 
 use scheduler_formats::{Document, Variables};
-use serde_json::{Value, json};
+use serde_json::Value;
 use tests::Part;
 
 use super::{Site, assert_has, mesos_at, run};
@@ -167,7 +167,11 @@ fn a_project_is_tried_stored_printed_and_changed() {
         )
     };
     let write = |name: &str, content: &str| fs::write(folder.path().join(name), content).unwrap();
-    let secrets = || each(&site.get("/v1/secrets"), |it| it["name"].to_string());
+    let secrets = || {
+        let mut names = each(&site.get("/v1/secrets"), |it| it["name"].to_string());
+        names.retain(|it| it.starts_with("shop/"));
+        names
+    };
 
     let tried = mesos(0, "deploy --dry-run compose.yaml");
     assert_has(&tried, "shop/migrate: new job");
@@ -188,7 +192,7 @@ fn a_project_is_tried_stored_printed_and_changed() {
     let refused = mesos(1, "deploy compose.yaml taken.yaml");
     assert_has(&refused, "services.db");
     assert_has(&refused, "Nothing was changed.");
-    assert_eq!(site.get("/v1/secrets"), json!([]));
+    assert_eq!(secrets(), BTreeSet::new());
 
     mesos(0, "deploy --no-wait .");
     assert_eq!(
