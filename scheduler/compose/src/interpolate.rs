@@ -1,4 +1,4 @@
-//! Replaces `$NAME`, `${NAME}` and `${NAME:-default}` with its relatives in a text.
+//! Expands `$NAME`, `${NAME}` and the `:-`, `:+` and `:?` forms.
 
 use std::collections::{BTreeMap, BTreeSet};
 

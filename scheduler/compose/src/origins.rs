@@ -1,4 +1,4 @@
-//! The way from a path in the short form back to a file, a line and a key of Compose.
+//! Maps a path in the short form to its file, line and key in the Compose files.
 
 use std::collections::BTreeMap;
 

@@ -90,6 +90,13 @@ impl Project {
             root.get("services")
                 .refuse("has no service to deploy. A service with `profiles` needs --profile");
         }
+        // An anchor's variables count where it is used.
+        report.warn_of_unset(|key| match key.strip_prefix("services.") {
+            Some(rest) => !rest
+                .match_indices('.')
+                .any(|it| disabled.contains(rest.split_at(it.0).0)),
+            None => !key.starts_with("x-"),
+        });
         let mut warnings = loaded.warnings.clone();
         if unknown.iter().any(|it| *it != "*") {
             warnings.push(
@@ -134,6 +141,13 @@ impl Project {
             .keys()
             .chain(&self.disabled)
             .map(String::as_str)
+    }
+
+    /// Returns whether its translation depends on the volumes or the secrets that its group has already.
+    pub fn depends_on_cluster(&self) -> bool {
+        let mut mounts = self.services.values().flat_map(|it| &it.mounts);
+        mounts.any(|it| matches!(it.value.source, mounts::Source::Path { .. }))
+            || !self.secrets().is_empty()
     }
 
     /// Returns the values of the secrets that its services use, by their keys.
@@ -192,7 +206,8 @@ impl<'a> Context<'a> {
         self.check_keys(section, name, true);
         if node.is_none() && (section, name) != ("networks", "default") {
             user.refuse(&format!(
-                "names something that is missing in the top-level `{section}`: add it there"
+                "names a {} that the top-level `{section}` doesn't declare",
+                section.trim_end_matches('s')
             ));
         }
         Some(Field::new(node?, self.root.report))

@@ -19,6 +19,8 @@ pub(crate) struct Report {
     mistakes: RefCell<BTreeSet<(Place, String)>>,
     /// The places of each warning.
     warnings: RefCell<BTreeMap<String, BTreeSet<Place>>>,
+    /// The variables without a value, with the places that use them.
+    unset: RefCell<BTreeMap<Place, BTreeSet<String>>>,
     spent_bytes: Cell<usize>,
 }
 
@@ -35,6 +37,26 @@ impl Report {
         if warnings.len() < MAX_MESSAGES || warnings.contains_key(message) {
             let places = warnings.entry(message.to_owned()).or_default();
             places.insert(place.clone());
+        }
+    }
+
+    pub(crate) fn note_unset(&self, place: &Place, names: BTreeSet<String>) {
+        if !names.is_empty() {
+            self.unset.borrow_mut().insert(place.clone(), names);
+        }
+    }
+
+    /// Gives one warning for all variables without a value, at the first key that `matters`.
+    pub(crate) fn warn_of_unset(&self, matters: impl Fn(&str) -> bool) {
+        let mut unset = self.unset.take();
+        unset.retain(|place, _| matters(&place.key));
+        let names: BTreeSet<_> = unset.values().flatten().map(String::as_str).collect();
+        if let Some(first) = unset.keys().next() {
+            let names = names.into_iter().collect::<Vec<_>>().join(", ");
+            let message = format!(
+                "uses a variable that is not set. Is .env missing? These become empty: {names}"
+            );
+            self.warn(first, &message);
         }
     }
 

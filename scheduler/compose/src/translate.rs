@@ -4,6 +4,7 @@ mod definition;
 mod mounts;
 mod network;
 mod order;
+mod path_volumes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -29,8 +30,12 @@ const MIN_MEGABYTES: u64 = 32;
 pub struct Destination {
     /// The group's name, such as `team/shop`.
     pub group: String,
-    /// The names of the group's volumes. A path that has a volume keeps it, so that its data stays in sight.
-    pub volumes: BTreeSet<String>,
+    /// The names of the group's volumes, if a scheduler was asked. A path that has a volume keeps it.
+    pub volumes: Option<BTreeSet<String>>,
+    /// The full names of its services and jobs.
+    pub services: BTreeSet<String>,
+    /// The volumes of the services that the project no longer has, each with such a service.
+    pub held_volumes: BTreeMap<String, String>,
     /// The scheduler's name for each of [`Project::secrets`]. By default `GROUP/KEY`.
     pub secrets: BTreeMap<String, String>,
 }
@@ -44,8 +49,8 @@ pub struct Translation {
     pub origins: Origins,
     /// The keys that have no effect, or another one than in Compose.
     pub warnings: Vec<String>,
-    /// Lines that say what each mount has become.
-    pub mounts: Vec<String>,
+    /// Lines that say what each mount has become, and which services are taken for jobs.
+    pub summary: Vec<String>,
 }
 
 impl Project {
@@ -88,7 +93,7 @@ impl Project {
             definitions,
             origins,
             warnings,
-            mounts: mounts.summary(),
+            summary: mounts.summary().chain(order.summary()).collect(),
         })
     }
 }

@@ -1,12 +1,9 @@
 //! The warning that a path of the host takes an image's own user away.
 
-use scheduler_core::spec::{Engine, Problem, Volume, VolumeSource};
+use scheduler_core::spec::{Engine, Problem, TIME_ZONE_FILES, Volume, VolumeSource};
 
 use crate::field::MAX_FINDINGS;
 use crate::{Definition, Definitions, Finding};
-
-/// Files that every agent lets an image's root read. Only the agent can tell whether that holds for others.
-const PUBLIC_FILES: [&str; 2] = ["/etc/localtime", "/etc/timezone"];
 
 impl Definitions {
     /// Returns a warning for each image that runs as `default_user`, or as its team's user, because of a volume.
@@ -33,11 +30,12 @@ impl Definitions {
     }
 }
 
-/// Returns the path of the host that a volume mounts, unless that is a public file.
+/// Returns the path of the host that a volume mounts, unless that is a public file. Only the agent can tell whether
+/// further files are public.
 fn host_path(volume: &Volume) -> Option<&str> {
     let VolumeSource::Host(path) = &volume.source else {
         return None;
     };
-    let is_public = volume.read_only && PUBLIC_FILES.contains(&path.as_str());
+    let is_public = volume.read_only && TIME_ZONE_FILES.contains(&path.as_str());
     (path.starts_with('/') && !is_public).then_some(path)
 }

@@ -3,17 +3,17 @@
 mod secrets;
 
 use std::collections::BTreeSet;
-use std::env;
 use std::error::Error;
 use std::path::PathBuf;
 use std::time::Duration;
+use std::{env, io};
 
 use clap::Args;
 use client::cluster::Cluster;
-use scheduler_compose::{Destination, Options, Project};
+use scheduler_compose::{Destination, Options, Project, Translation};
+use scheduler_core::Name;
 use scheduler_formats::service_file;
-use scheduler_formats::status::Status;
-use serde::Deserialize;
+use scheduler_formats::status::{Status, VolumeStatus};
 use tokio::time::timeout;
 
 use self::secrets::Secrets;
@@ -21,7 +21,7 @@ use super::disk::Disk;
 use super::sources::{Sources, refuse};
 use crate::output::hints::quote;
 use crate::output::{note, print};
-use crate::scheduler::{Scheduler, SchedulerError, owners};
+use crate::scheduler::{Scheduler, owners};
 
 /// Maximum time for which `--print` waits for the cluster, before it does without.
 const PRINT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -58,7 +58,7 @@ impl ComposeArguments {
         });
         let options = Options {
             paths: paths.to_vec(),
-            current_dir: env::current_dir()?,
+            current_dir: current_dir()?,
             environment: texts.collect(),
             env_files: self.env_file.clone(),
             project_name: self.project_name.clone(),
@@ -70,22 +70,21 @@ impl ComposeArguments {
     }
 }
 
+/// Returns the current folder by the name in `$PWD`, as Compose does. Below a link, `${PWD}/data` is then in the project.
+fn current_dir() -> io::Result<PathBuf> {
+    let real = env::current_dir()?;
+    let named = env::var_os("PWD").map(PathBuf::from);
+    let is_same = |it: &PathBuf| it.is_absolute() && it.canonicalize().is_ok_and(|it| it == real);
+    Ok(named.filter(is_same).unwrap_or(real))
+}
+
 /// A project's group, with all that the scheduler has of it.
 pub(super) struct Group<'a> {
     project: &'a Project,
-    name: String,
-    volumes: BTreeSet<String>,
+    destination: Destination,
     pub(super) secrets: Secrets<'a>,
     /// The services and jobs that the project no longer has.
     orphans: Vec<String>,
-}
-
-#[derive(Deserialize)]
-struct ListedVolume {
-    /// The full name of a group's volume.
-    service: String,
-    /// Set only for a group's volume.
-    sharers: Option<Vec<String>>,
 }
 
 impl<'a> Group<'a> {
@@ -95,7 +94,7 @@ impl<'a> Group<'a> {
         cluster: &Cluster,
     ) -> Result<Self, Box<dyn Error>> {
         let own = project.name();
-        let name = match project.parent() {
+        let group = match project.parent() {
             Some(parent) => format!("{}/{own}", parent.trim_matches('/')),
             None => match &cluster.own_teams().await?[..] {
                 [] => own.to_owned(),
@@ -106,81 +105,97 @@ impl<'a> Group<'a> {
                 }
             },
         };
-        let secrets = Secrets::new(&name, project);
+        let secrets = Secrets::new(&group, project);
+        let destination = Destination {
+            group,
+            secrets: secrets.names(),
+            ..Destination::default()
+        };
         Ok(Self {
             project,
-            name,
-            volumes: BTreeSet::new(),
+            destination,
             secrets,
             orphans: Vec::new(),
         })
     }
 
-    /// Finds the group's scheduler, and asks it for the group's volumes, secrets and services.
+    /// Finds the group's scheduler, and asks it for the group's services, volumes and secrets.
     pub(super) async fn look_up<'c>(
         &mut self,
         cluster: &'c Cluster,
     ) -> Result<Scheduler<'c>, Box<dyn Error>> {
-        let names: Vec<_> = self
+        let Destination {
+            group,
+            volumes,
+            services,
+            held_volumes,
+            secrets,
+        } = &mut self.destination;
+        let own: BTreeSet<_> = self
             .project
             .service_names()
-            .map(|it| format!("{}/{it}", self.name))
+            .map(|it| format!("{group}/{it}"))
             .collect();
-        let scheduler = owners::for_deployment(cluster, names.iter().map(String::as_str)).await?;
-        self.ask(&scheduler, &names.into_iter().collect()).await?;
+        let scheduler = owners::for_deployment(cluster, own.iter().map(String::as_str)).await?;
+        let in_group = |name: &str| {
+            let (parent, last) = name.rsplit_once('/')?;
+            (parent == group.as_str()).then(|| last.to_owned())
+        };
+
+        let mut members = scheduler.get::<Vec<Status>>("workloads").await?;
+        let keeps_volume = |name: &str| {
+            name.parse::<Name>()
+                .is_ok_and(|it| it.kept_volume().is_some())
+        };
+        members.retain(|it| in_group(&it.name).is_some() && !keeps_volume(&it.name));
+        *services = members.iter().map(|it| it.name.clone()).collect();
+        self.orphans = services.difference(&own).cloned().collect();
+        let dropped = members
+            .iter()
+            .filter(|it| !it.is_job && !own.contains(&it.name));
+        let dropped: BTreeSet<_> = dropped.map(|it| &it.name).collect();
+
+        let (all, volumes) = (
+            scheduler.get::<Vec<VolumeStatus>>("volumes").await?,
+            volumes.insert(BTreeSet::new()),
+        );
+        for (name, sharers) in all
+            .into_iter()
+            .filter_map(|it| in_group(&it.service).zip(it.sharers))
+        {
+            let holder = sharers.into_iter().find(|it| dropped.contains(it));
+            held_volumes.extend(holder.map(|it| (name.clone(), it)));
+            volumes.insert(name);
+        }
+
+        self.secrets.compare(&scheduler).await?;
+        *secrets = self.secrets.names();
         Ok(scheduler)
     }
 
-    async fn ask(
-        &mut self,
-        scheduler: &Scheduler<'_>,
-        own: &BTreeSet<String>,
-    ) -> Result<(), SchedulerError> {
-        let in_group = |name: &str| {
-            let (group, last) = name.rsplit_once('/')?;
-            (group == self.name).then(|| last.to_owned())
-        };
-        let volumes = scheduler.get::<Vec<ListedVolume>>("volumes").await?;
-        let shared = volumes.iter().filter(|it| it.sharers.is_some());
-        self.volumes = shared.filter_map(|it| in_group(&it.service)).collect();
-        let workloads = scheduler.get::<Vec<Status>>("workloads").await?;
-        let names = workloads.into_iter().map(|it| it.name);
-        self.orphans = names
-            .filter(|it| in_group(it).is_some() && !own.contains(it))
-            .collect();
-        self.secrets.compare(scheduler).await
-    }
-
-    fn destination(&self) -> Destination {
-        Destination {
-            group: self.name.clone(),
-            volumes: self.volumes.clone(),
-            secrets: self.secrets.names(),
-        }
+    fn translate(&self) -> Result<Translation, String> {
+        self.project.translate(&self.destination).map_err(refuse)
     }
 
     /// Returns the project's definitions, with the content of their files.
     pub(super) fn sources(&self) -> Result<Sources, String> {
-        let mut translation = self
-            .project
-            .translate(&self.destination())
-            .map_err(refuse)?;
+        let mut translation = self.translate()?;
         translation.warnings.extend(self.orphans.iter().map(|name| {
             format!(
                 "{name} is no longer in the file, and stays. `mesos remove {}` removes it",
                 quote(name)
             )
         }));
+        let new = self.secrets.new_names().into_iter();
+        translation
+            .summary
+            .extend(new.map(|name| format!("secret {name}: a new value")));
         Sources::of_compose(translation, self.project.folder()).map_err(refuse)
     }
 
     /// Prints the project as a service file.
     pub(super) async fn print(mut self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
-        let offline = self
-            .project
-            .translate(&self.destination())
-            .map_err(refuse)?;
-        if (!offline.mounts.is_empty() || !self.project.secrets().is_empty())
+        if self.project.depends_on_cluster()
             && !matches!(
                 timeout(PRINT_TIMEOUT, self.look_up(cluster)).await,
                 Ok(Ok(_))
@@ -193,15 +208,11 @@ impl<'a> Group<'a> {
         let sources = self.sources()?;
         sources.check()?;
         sources.summary.iter().for_each(|it| note(it));
-        for name in self.secrets.new_names() {
-            note(&format!(
-                "warning: the secret {name} is not stored yet: deploy the Compose file once, or use `mesos secret set`"
-            ));
+        if !self.secrets.new_names().is_empty() {
+            note(
+                "warning: a new value is not stored yet: deploy the Compose file once, or use `mesos secret set`",
+            );
         }
-        let translation = self
-            .project
-            .translate(&self.destination())
-            .map_err(refuse)?;
-        print(service_file(translation.definitions).as_bytes())
+        print(service_file(self.translate()?.definitions).as_bytes())
     }
 }

@@ -5,7 +5,6 @@ use std::error::Error;
 use clap::Args;
 use client::cluster::Cluster;
 use http::Method;
-use scheduler_compose::is_compose;
 use scheduler_formats::Definitions;
 use scheduler_formats::status::{Receipt, Status};
 use serde_json::Value;
@@ -34,12 +33,12 @@ pub(crate) struct Deploy {
 impl Deploy {
     pub(super) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
         let disk = Disk::default();
-        if self.sources.files.iter().any(|it| is_compose(it, &disk)) {
+        if self.sources.are_compose(&disk).map_err(|it| refuse([it]))? {
             return self.run_compose(cluster, &disk).await;
         }
         let sources = self.sources.read(&disk).map_err(refuse)?;
         if self.compose.are_given() {
-            return Err("--project-name, --profile, --env-file and --print need a Compose file, which has the key `services`".into());
+            return Err("--project-name, --profile, --env-file and --print need a Compose file: name one, or a folder with a compose.yaml".into());
         }
         let found = sources.check()?;
         let names = found.workloads.iter().map(|it| it.name.as_str());

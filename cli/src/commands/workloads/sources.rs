@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use clap::Args;
-use scheduler_compose::{Files as _, Origins, Translation};
+use scheduler_compose::{Files as _, Origins, Translation, is_compose};
 use scheduler_formats::{Definitions, Document, Finding, MAX_DOCUMENT_BYTES, Variables};
 use serde_json::Value;
 
@@ -66,6 +66,38 @@ struct Source {
 }
 
 impl SourceArguments {
+    /// Returns whether the files are a Compose project. Refuses folders that could mean something else, too.
+    pub(super) fn are_compose(&self, disk: &Disk) -> Result<bool, String> {
+        if !self.files.iter().any(|it| is_compose(it, disk)) {
+            return Ok(false);
+        }
+        let folders: Vec<_> = self.files.iter().filter(|it| it.is_dir()).collect();
+        let mut inside = folders
+            .iter()
+            .flat_map(|it| self.files_in(it).unwrap_or_default());
+        let is_ours = |path: &PathBuf| {
+            let mut room = MAX_DOCUMENT_BYTES;
+            Source::read(path, disk, &mut room).is_ok_and(|it| it.has_definitions())
+        };
+        let Some(ours) = inside.find(is_ours) else {
+            if folders.len() > 1 {
+                return Err(
+                    "Each folder is a Compose project of its own: deploy one at a time".to_owned(),
+                );
+            }
+            return Ok(true);
+        };
+        // A service file may deliver the Compose file in its `files`.
+        let files = self.read_files(&self.variables(disk)?, disk);
+        if files.is_ok_and(|all| all.iter().all(|it| !is_compose(&it.path, disk))) {
+            return Ok(false);
+        }
+        Err(format!(
+            "There is a Compose file, and also {}: name the files to deploy",
+            ours.display()
+        ))
+    }
+
     pub(super) fn has_variables(&self) -> bool {
         !self.var.is_empty() || !self.var_file.is_empty()
     }
@@ -227,7 +259,7 @@ impl Sources {
         Ok(Self {
             definitions: translation.definitions.into(),
             warnings: translation.warnings,
-            summary: translation.mounts,
+            summary: translation.summary,
             archives,
             places: Places::Compose(translation.origins),
         })
@@ -284,6 +316,20 @@ impl Source {
         })?;
         let path = path.to_owned();
         Ok(Self { path, document })
+    }
+
+    /// Returns whether it defines a service or job, and is not the configuration of some program.
+    fn has_definitions(&self) -> bool {
+        let value = &self.document.value;
+        let documents = value
+            .as_array()
+            .map_or(std::slice::from_ref(value), Vec::as_slice);
+        let has_name = |it: &Value| {
+            ["service", "job"]
+                .iter()
+                .any(|key| it.get(key).is_some_and(Value::is_string))
+        };
+        documents.iter().any(has_name) || scheduler_formats::read(value).is_ok()
     }
 
     /// Returns the folder in which its `files` are looked for. That of standard input is the current one.

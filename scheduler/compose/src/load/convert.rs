@@ -91,12 +91,7 @@ impl Converter<'_> {
             .inspect_err(|it| self.report.refuse(place, it))
             .unwrap_or_default();
         place.inserted = result.inserted.into_iter().map(Rc::new).collect();
-        for name in result.unset {
-            self.report.warn(
-                place,
-                &format!("uses ${name}, which is not set, and so becomes empty"),
-            );
-        }
+        self.report.note_unset(place, result.unset);
         Value::Text(result.text)
     }
 }

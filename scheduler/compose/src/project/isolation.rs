@@ -22,7 +22,7 @@ pub(super) fn check(service: Field<'_>) {
     for item in service.get("cap_add").items() {
         let name = item.text().unwrap_or_default().to_uppercase();
         match name.trim_start_matches("CAP_") {
-            "NET_RAW" | "MKNOD" => item.warn("applies only to a task of root. Others can ping, but make no other raw socket and no device"),
+            "NET_RAW" | "MKNOD" => item.warn("has no effect unless an administrator sets `user: root`. `ping` works without it"),
             name if CAPABILITIES.contains(&name) => {}
             _ => item.refuse(
                 "is not supported: a container has only Docker's default capabilities. Remove it if the service works without it",

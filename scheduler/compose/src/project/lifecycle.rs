@@ -19,6 +19,8 @@ pub(crate) struct Lifecycle {
     pub(crate) restart: Option<At<Restart>>,
     pub(crate) mode: At<Mode>,
     pub(crate) replicas: Option<At<u32>>,
+    /// Whether an old instance ends before its successor starts.
+    pub(crate) stops_first: bool,
     pub(crate) check: Option<At<HealthCheck>>,
 }
 
@@ -102,6 +104,7 @@ impl Lifecycle {
             replicas: either(service.get("scale"), deploy.get("replicas"), |it| {
                 Some(it.at(it.whole()?))
             }),
+            stops_first: deploy.get("update_config").get("order").text() == Some("stop-first"),
             check: health_check(service.get("healthcheck")),
         }
     }
@@ -139,11 +142,13 @@ fn restart(field: Field<'_>) -> Option<At<Restart>> {
 }
 
 fn restart_policy(policy: Field<'_>) -> Option<At<Restart>> {
-    let mut restart = restart(policy.get("condition"))?;
-    if let Restart::OnFailure(most) = &mut restart.value {
-        *most = policy.get("max_attempts").whole();
+    let (mut restart, attempts) = (restart(policy.get("condition")), policy.get("max_attempts"));
+    match restart.as_mut().map(|it| &mut it.value) {
+        Some(Restart::OnFailure(most)) => *most = attempts.whole(),
+        _ if attempts.is_set() => attempts.warn("has no effect without `condition: on-failure`"),
+        _ => {}
     }
-    Some(restart)
+    restart
 }
 
 fn health_check(field: Field<'_>) -> Option<At<HealthCheck>> {

@@ -138,6 +138,11 @@ fn long(field: Field<'_>, context: &Context<'_>) -> Option<Item> {
             must_exist: field.get("bind").get("create_host_path").flag() == Some(false),
         },
         ("tmpfs", _) => {
+            if field.get("read_only").is_on() {
+                field
+                    .get("read_only")
+                    .warn("has no effect: a folder in memory is writable");
+            }
             let options = field.get("tmpfs");
             let (megabytes, mode) = (
                 size(options.get("size")).map(|it| it.value),
@@ -196,7 +201,11 @@ fn named(
         options.refuse(advice);
     }
     // Docker's name for the volume is PROJECT_KEY by default, and the group stands for the project.
-    let name = volume.get("name").filled().map_or(key, |name| {
+    let named = Some(volume.get("external"))
+        .filter(|it| it.is_map())
+        .unwrap_or(volume)
+        .get("name");
+    let name = named.filled().map_or(key, |name| {
         let own = name
             .strip_prefix(&context.loaded.name)
             .and_then(|it| it.strip_prefix('_'));
@@ -206,7 +215,7 @@ fn named(
         .declaration("volumes", name)
         .is_some_and(|it| it.get("name").is_none());
     if !is_name(name) || name != key && is_taken {
-        volume.get("name").refuse("must have only letters, digits, '-', '_' and '.', and not be the key of another volume");
+        named.refuse("must have only letters, digits, '-', '_' and '.', and not be the key of another volume");
     }
     Some(Source::Named {
         name: name.to_owned(),

@@ -6,6 +6,9 @@ use super::{Context, absolute};
 use crate::FileKind;
 use crate::node::Field;
 
+/// Maximum number of steps in a path. Each step could have a volume.
+const MAX_STEPS: usize = 64;
+
 /// A path that a mount or a file comes from.
 #[derive(Debug, Clone)]
 pub(crate) struct LocalPath {
@@ -17,6 +20,13 @@ pub(crate) struct LocalPath {
     /// The path from the project's folder.
     pub(crate) from: PathBuf,
     pub(crate) kind: Option<FileKind>,
+}
+
+impl LocalPath {
+    /// Returns whether there is something to upload. An absolute path is not the project's.
+    pub(crate) fn has_content(&self) -> bool {
+        !self.name.is_absolute() && matches!(self.kind, Some(FileKind::File | FileKind::Folder))
+    }
 }
 
 impl Context<'_> {
@@ -46,6 +56,10 @@ impl Context<'_> {
             };
             (name.clone(), name)
         };
+        if name.components().count() > MAX_STEPS {
+            field.refuse(&format!("has a path of more than {MAX_STEPS} steps"));
+            return None;
+        }
         let on_disk = self
             .loaded
             .folder

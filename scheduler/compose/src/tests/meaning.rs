@@ -94,6 +94,7 @@ fn dependencies_order_and_set_up_services_are_jobs() {
     assert_eq!((&db["health"], &db["restart"]), (&health, &Value::Null));
     assert_eq!(db["rollout"], json!({"timeout": "1320s"}));
     assert_eq!(case.translation().definitions.len(), 5);
+    assert_has(&case.translation().summary.concat(), "seed runs as a job");
 }
 
 #[test]
@@ -132,7 +133,7 @@ services:
         &case.warnings(),
         "aliases[1] has no effect: another service has this name. Likewise web.hostname",
     );
-    assert_has(&case.warnings(), "doesn't keep DB from web");
+    assert_has(&case.warnings(), "lets DB reach web");
 }
 
 #[test]
@@ -188,4 +189,19 @@ fn one_consequence_is_one_line() {
     );
     let expected = "compose.yaml:2: services.a.logging has no effect: the output goes to files on the agent, which `mesos logs` shows. Likewise b.logging";
     assert_eq!(case.warnings(), expected);
+}
+
+#[test]
+fn all_variables_without_a_value_are_one_line() {
+    let case = Case::new(
+        "x-a: &a {image: a$A}\nservices:\n  web: {<<: *a, user: b$B}\n  off: {image: $C, profiles: [p]}",
+    );
+    let expected = "compose.yaml:1: services.web.image uses a variable that is not set. Is .env missing? These become empty: A, B";
+    assert_eq!(case.warnings(), expected);
+}
+
+#[test]
+fn stop_first_lets_no_instances_overlap() {
+    let web = Case::web("deploy: {update_config: {order: stop-first}}").definition("web");
+    assert_eq!(web["rollout"], json!({"min_healthy": 0, "max_over": 0}));
 }

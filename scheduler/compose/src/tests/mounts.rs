@@ -13,6 +13,13 @@ fn mounted(volumes: &str) -> Case {
         .with("/home/ann/own", "b")
 }
 
+/// Returns a project whose group has a volume already.
+fn later(volumes: &str, existing: &str) -> Case {
+    let mut case = mounted(volumes);
+    case.destination.volumes = Some([existing.to_owned()].into());
+    case
+}
+
 fn volumes_and_files(case: &Case) -> (Value, Value) {
     let mut web = case.definition("web");
     (web["volumes"].take(), web["files"].take())
@@ -27,12 +34,14 @@ fn a_path_that_nobody_writes_is_uploaded() {
         {"path": "/c", "from": "/home/ann/own", "read_only": true},
     ]);
     assert_eq!(volumes_and_files(&case), (Value::Null, expected));
-    assert_eq!(case.translation().mounts[0], "mount ./conf: uploaded (web)");
+    assert_eq!(
+        case.translation().summary[0],
+        "mount ./conf: uploaded (web)"
+    );
 }
 
 #[test]
-fn a_written_path_is_the_same_volume_whether_it_exists_or_not() {
-    let volume = json!([{"path": "/a", "name": DATA}]);
+fn each_spelling_of_a_written_path_is_the_same_volume() {
     for source in [
         "./data",
         "./data/",
@@ -40,18 +49,67 @@ fn a_written_path_is_the_same_volume_whether_it_exists_or_not() {
         "/home/ann/shop/data",
     ] {
         let case = mounted(&format!("'{source}:/a'"));
-        assert_eq!(volumes_and_files(&case), (volume.clone(), Value::Null));
-        let upload = json!([{"path": "/a", "from": "./data", "keep": true}]);
         assert_eq!(
-            volumes_and_files(&case.with("data/a", "")),
-            (volume.clone(), upload)
+            volumes_and_files(&case),
+            (json!([{"path": "/a", "name": DATA}]), Value::Null)
         );
     }
-    let file = mounted("./data:/a").with("data", "text");
+}
+
+#[test]
+fn a_volume_that_began_empty_never_gets_an_upload() {
+    let case = later("./data:/a", DATA).with("data/PG_VERSION", "16");
     assert_eq!(
-        volumes_and_files(&file).0,
-        json!([{"path": "/a", "name": DATA, "subpath": "data"}])
+        volumes_and_files(&case),
+        (json!([{"path": "/a", "name": DATA}]), Value::Null)
     );
+    assert_has(&case.warnings(), "volumes[0] is not uploaded");
+}
+
+#[test]
+fn an_uploaded_folder_or_file_keeps_its_volume_in_a_checkout_without_it() {
+    let upload = json!([{"path": "/a", "from": "./data", "keep": true}]);
+    for (local, suffix, subpath) in [("data/a", "upload", None), ("data", "file", Some("data"))] {
+        let name = format!("{DATA}-{suffix}");
+        let (first, files) = volumes_and_files(&mounted("./data:/a").with(local, "text"));
+        assert_eq!(
+            (&first[0]["name"], &first[0]["subpath"], &files),
+            (&json!(name), &json!(subpath), &upload)
+        );
+        let again = later("./data:/a", &name).with(local, "other");
+        assert_eq!(volumes_and_files(&again), (first.clone(), files));
+        assert_eq!(
+            volumes_and_files(&later("./data:/a", &name)),
+            (first, Value::Null)
+        );
+    }
+}
+
+#[test]
+fn a_file_does_not_become_a_folder() {
+    assert_has(
+        &later("./a.conf:/a.conf", DATA).mistakes(),
+        "names a file that doesn't exist",
+    );
+    assert_has(
+        &mounted("/srv/a.conf:/a.conf").mistakes(),
+        "names a file outside the project",
+    );
+    assert_eq!(
+        volumes_and_files(&mounted("/etc/hosts:/a")).0[0]["host"],
+        "/etc/hosts"
+    );
+}
+
+#[test]
+fn a_renamed_service_does_not_start_beside_the_old_one() {
+    let mut case = later("./data:/a", DATA);
+    case.destination
+        .held_volumes
+        .insert(DATA.to_owned(), "team/shop/old".to_owned());
+    assert_has(&case.mistakes(), "Run `mesos remove team/shop/old` first");
+    case.destination.services.insert("team/shop/web".to_owned());
+    assert_eq!(case.warnings(), "");
 }
 
 #[test]
@@ -71,11 +129,6 @@ fn nested_paths_share_a_volume_if_one_is_written() {
 
 #[test]
 fn a_path_keeps_its_volume_when_the_file_changes() {
-    let later = |volumes: &str, existing: &str| {
-        let mut case = mounted(volumes).with("data/db/a", "");
-        case.destination.volumes.insert(existing.to_owned());
-        case
-    };
     assert_eq!(
         volumes_and_files(&later("./data:/a:ro", DATA)).0[0]["name"],
         DATA
@@ -92,7 +145,7 @@ fn a_path_keeps_its_volume_when_the_file_changes() {
     );
     assert_has(
         &with_outer.warnings(),
-        "volumes[0] doesn't show the data of a path below it",
+        "volumes[0] won't contain the data of a mounted path below it",
     );
     assert_has(
         &later("./other:/a", DATA).warnings(),

@@ -30,6 +30,11 @@ impl Definition {
         definition
     }
 
+    /// Returns the full name.
+    pub(super) fn name(&self) -> &str {
+        &self.origins.name
+    }
+
     /// Returns the place of the service.
     pub(super) fn place(&self) -> Place {
         self.origins.place.clone()

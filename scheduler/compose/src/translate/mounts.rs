@@ -1,16 +1,14 @@
 //! Decides whether a mount is a volume, an upload or a path of the agent.
-//!
-//! A container must find all that it has written, also after the file has changed. So a path that anybody can write
-//! becomes a volume whose name depends only on that path, and a path that has such a volume keeps it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Component, Path};
+use std::path::Path;
 
+use scheduler_core::spec::TIME_ZONE_FILES;
 use serde_json::json;
-use sha2::{Digest as _, Sha256};
 
 use super::Destination;
 use super::definition::Definition;
+use super::path_volumes::{PathVolume, PathVolumes, Start};
 use crate::FileKind;
 use crate::node::{At, Place};
 use crate::project::mounts::{Mount, Source};
@@ -19,51 +17,21 @@ use crate::project::{Project, Service};
 use crate::report::Report;
 
 /// The paths at and below which a mount means the machine itself, and no data of the project.
-const SYSTEM_PATHS: [&str; 16] = [
-    "/boot",
-    "/dev",
-    "/etc/group",
-    "/etc/hostname",
-    "/etc/localtime",
-    "/etc/machine-id",
-    "/etc/os-release",
-    "/etc/passwd",
-    "/etc/timezone",
-    "/lib/modules",
-    "/proc",
-    "/run",
-    "/sys",
-    "/usr/share/zoneinfo",
-    "/var/lib/docker",
-    "/var/run",
-];
-
-/// The files that images only read, although Compose files often lack the `:ro`.
-const TIME_ZONE_FILES: [&str; 2] = ["/etc/localtime", "/etc/timezone"];
+const SYSTEM_PATHS: &str = "/boot /dev /etc/group /etc/hostname /etc/hosts /etc/localtime /etc/machine-id /etc/os-release \
+    /etc/passwd /etc/resolv.conf /etc/ssl /etc/timezone /lib/modules /proc /run /sys /usr/share/ca-certificates \
+    /usr/share/zoneinfo /var/lib/docker /var/run";
 
 const ENGINE_SOCKETS: [&str; 3] = ["docker.sock", "podman.sock", "containerd.sock"];
-
-/// Maximum length of the part of a volume's name that repeats its path.
-const MAX_READABLE_CHARS: usize = 60;
-
-/// Maximum number of steps in the path of a source. Each step could have a volume.
-const MAX_PATH_STEPS: usize = 64;
 
 pub(super) struct Mounts<'a> {
     destination: &'a Destination,
     report: &'a Report,
-    /// The sources that may become volumes.
-    sources: BTreeSet<&'a Path>,
-    written: BTreeSet<&'a Path>,
-    /// The folders that have a written path at or below them.
-    above_written: BTreeSet<&'a Path>,
-    /// The folders above the sources that have a volume already.
-    above_other_volumes: BTreeSet<&'a Path>,
+    volumes: PathVolumes<'a>,
     /// The services that use each source, by the source and what it has become.
     summary: BTreeMap<(String, String), BTreeSet<&'a str>>,
     /// The volumes that are mounted.
     used: BTreeSet<String>,
-    has_written_upload: bool,
+    has_new_written_upload: bool,
 }
 
 impl<'a> Mounts<'a> {
@@ -72,75 +40,78 @@ impl<'a> Mounts<'a> {
         destination: &'a Destination,
         report: &'a Report,
     ) -> Self {
-        let (mut sources, mut written) = (BTreeSet::new(), BTreeSet::new());
-        for At {
-            place,
-            value: mount,
-        } in project.services.values().flat_map(|it| &it.mounts)
-        {
-            if let Source::Path { path, must_exist } = &mount.source
-                && !is_on_agent(&path.name, *must_exist)
-            {
-                if path.name.components().count() > MAX_PATH_STEPS {
-                    report.refuse(
-                        place,
-                        &format!("has a path of more than {MAX_PATH_STEPS} steps"),
-                    );
-                    continue;
-                }
-                sources.insert(path.name.as_path());
-                written.extend((!mount.read_only).then_some(path.name.as_path()));
+        let mounts = project.services.values().flat_map(|it| &it.mounts);
+        let paths = mounts.filter_map(|it| match &it.value.source {
+            Source::Path { path, must_exist } if !is_on_agent(path, *must_exist) => {
+                Some((path, !it.value.read_only))
             }
-        }
-        let above_written = written.iter().flat_map(|it| folders_around(it)).collect();
-        let with_volume = sources
-            .iter()
-            .filter(|it| destination.volumes.contains(&volume_name(it)));
-        let above_other_volumes = with_volume
-            .flat_map(|it| folders_around(it).skip(1))
-            .collect();
+            _ => None,
+        });
         Self {
-            above_other_volumes,
             destination,
             report,
-            sources,
-            written,
-            above_written,
+            volumes: PathVolumes::new(&paths.collect::<Vec<_>>(), destination.volumes.as_ref()),
             summary: BTreeMap::new(),
             used: BTreeSet::new(),
-            has_written_upload: false,
+            has_new_written_upload: false,
         }
     }
 
-    pub(super) fn add(&mut self, name: &'a str, service: &'a Service, definition: &mut Definition) {
-        for At {
-            place,
-            value: mount,
-        } in &service.mounts
-        {
-            let (target, read_only) = (&mount.target, mount.read_only.then_some(true));
-            let line = match &mount.source {
+    pub(super) fn add(
+        &mut self,
+        service_name: &'a str,
+        service: &Service,
+        definition: &mut Definition,
+    ) {
+        for mount in &service.mounts {
+            let Mount {
+                source,
+                target,
+                read_only,
+            } = &mount.value;
+            let line = match source {
                 Source::Anonymous => {
-                    definition.push(
-                        "volumes",
-                        place,
-                        json!({"path": target, "read_only": read_only}),
-                    );
+                    let volume = json!({"path": target, "read_only": read_only.then_some(true)});
+                    definition.push("volumes", &mount.place, volume);
                     (target.clone(), "a volume of each instance".to_owned())
                 }
                 Source::Named { name, subpath } => {
-                    let volume = json!({"path": target, "name": name, "subpath": subpath, "read_only": read_only});
-                    definition.push("volumes", place, volume);
-                    self.used.insert(name.clone());
+                    self.add_volume(name, subpath.as_deref(), mount, definition);
                     (name.clone(), "a volume".to_owned())
                 }
                 Source::Path { path, must_exist } => {
-                    let kind = self.add_path(path, *must_exist, mount, place, definition);
-                    (path.name.display().to_string(), kind)
+                    let words = self.add_path(path, *must_exist, mount, definition);
+                    (path.name.display().to_string(), words)
                 }
             };
-            self.summary.entry(line).or_default().insert(name);
+            self.summary.entry(line).or_default().insert(service_name);
         }
+    }
+
+    fn add_volume(
+        &mut self,
+        name: &str,
+        subpath: Option<&str>,
+        mount: &At<Mount>,
+        definition: &mut Definition,
+    ) {
+        let Mount {
+            target, read_only, ..
+        } = &mount.value;
+        // After a renaming, the old and the new database would run on the same files.
+        if let Some(other) = self.destination.held_volumes.get(name)
+            && !read_only
+            && !self.destination.services.contains(definition.name())
+        {
+            let message = format!(
+                "would write beside {other}, which is no longer in the file but still has this volume. \
+                 Run `mesos remove {other}` first: the volume keeps its data"
+            );
+            self.report.refuse(&mount.place, &message);
+        }
+        let volume = json!({"path": target, "name": name, "subpath": subpath, "read_only": read_only.then_some(true)});
+        definition.push("volumes", &mount.place, volume);
+        self.used.insert(name.to_owned());
     }
 
     /// Adds the mount of a path, and returns the words for what it has become.
@@ -148,191 +119,150 @@ impl<'a> Mounts<'a> {
         &mut self,
         path: &LocalPath,
         must_exist: bool,
-        mount: &Mount,
-        place: &Place,
+        mount: &At<Mount>,
         definition: &mut Definition,
     ) -> String {
-        let (name, target) = (path.name.as_path(), &mount.target);
-        if ENGINE_SOCKETS.iter().any(|it| name.ends_with(it)) {
+        let (
+            place,
+            Mount {
+                target, read_only, ..
+            },
+        ) = (&mount.place, &mount.value);
+        if ENGINE_SOCKETS.iter().any(|it| path.name.ends_with(it)) {
             self.report.refuse(
                 place,
                 "is Docker's socket, but no Docker runs these containers: remove the service, or configure it by files",
             );
-        }
-        if path.kind.is_none() && must_exist && !name.is_absolute() {
+        } else if path.kind.is_none() && must_exist && !path.name.is_absolute() {
             self.report
                 .refuse(place, "names a path that doesn't exist: create it");
+        } else if !is_on_agent(path, must_exist)
+            && let Some(volume) = self.volumes.find(path)
+        {
+            self.check_volume(path, &volume, target, place);
+            return self.add_path_volume(path, &volume, mount, definition);
         }
-        let has_content =
-            !name.is_absolute() && matches!(path.kind, Some(FileKind::File | FileKind::Folder));
-        let root = if self.sources.contains(name) && !is_on_agent(name, must_exist) {
-            self.volume_root(name)
-        } else {
-            None
-        };
-        match root {
-            None if name.is_absolute() => {
-                let read_only =
-                    mount.read_only || TIME_ZONE_FILES.iter().any(|it| name == Path::new(it));
-                let host = name.display().to_string();
-                definition.push(
-                    "volumes",
-                    place,
-                    json!({"path": target, "host": host, "read_only": read_only.then_some(true)}),
-                );
-                definition.guard(host, place);
-                "that path on the agent".to_owned()
-            }
-            None if has_content => {
-                let upload = (path.kind == Some(FileKind::Folder)).then_some(true);
-                definition.push("files", place, json!({"path": target, "from": path.from.display().to_string(), "upload": upload, "read_only": true}));
-                "uploaded".to_owned()
-            }
-            _ => self.add_volume(
-                path,
-                root.unwrap_or(name),
-                has_content,
-                mount,
-                place,
-                definition,
-            ),
+        if path.name.is_absolute() {
+            let host = path.name.display().to_string();
+            // Images only read these, although Compose files often lack the `:ro`.
+            let read_only = *read_only || TIME_ZONE_FILES.contains(&host.as_str());
+            let volume =
+                json!({"path": target, "host": host, "read_only": read_only.then_some(true)});
+            definition.push("volumes", place, volume);
+            definition.guard(host, place);
+            return "that path on the agent".to_owned();
         }
+        let (from, upload) = (
+            path.from.to_string_lossy(),
+            path.kind == Some(FileKind::Folder),
+        );
+        let file = json!({"path": target, "from": from, "upload": upload.then_some(true), "read_only": true});
+        definition.push("files", place, file);
+        "uploaded".to_owned()
     }
 
-    /// Returns the folder or file whose volume has a path, if it needs one.
-    fn volume_root<'p>(&self, path: &'p Path) -> Option<&'p Path> {
-        let has_volume = |it: &&Path| self.destination.volumes.contains(&volume_name(it));
-        if let Some(nearest) = folders_around(path).find(has_volume) {
-            return Some(nearest);
-        }
-        let is_written = self.above_written.contains(path)
-            || folders_around(path).any(|it| self.written.contains(it));
-        let holds_data = |it: &&Path| self.sources.contains(it) && self.above_written.contains(it);
-        folders_around(path)
-            .filter(holds_data)
-            .last()
-            .filter(|_| is_written)
-    }
-
-    fn add_volume(
+    fn add_path_volume(
         &mut self,
         path: &LocalPath,
-        root: &Path,
-        has_content: bool,
-        mount: &Mount,
-        place: &Place,
+        volume: &PathVolume<'_>,
+        mount: &At<Mount>,
         definition: &mut Definition,
     ) -> String {
-        let (volume, target) = (volume_name(root), &mount.target);
-        let is_new = !self.destination.volumes.contains(&volume);
-        let is_file = has_content && path.kind == Some(FileKind::File);
-        let subpath = match path
+        let name = &volume.name;
+        let below = path
             .name
-            .strip_prefix(root)
+            .strip_prefix(volume.root)
             .ok()
-            .filter(|it| !it.as_os_str().is_empty())
-        {
-            Some(below) => Some(below.as_os_str()),
-            // A volume is a folder.
-            None => path.name.file_name().filter(|_| is_file),
-        };
-        let subpath = subpath.map(|it| it.to_string_lossy());
-        definition.push("volumes", place, json!({"path": target, "name": volume, "subpath": subpath, "read_only": mount.read_only.then_some(true)}));
-        let mut words = if root == path.name {
-            format!("the volume {volume}")
-        } else {
-            format!("a part of the volume {volume}")
-        };
-        if has_content {
-            definition.push(
-                "files",
-                place,
-                json!({"path": target, "from": path.from.display().to_string(), "keep": true}),
+            .filter(|_| volume.root != path.name);
+        // A volume is a folder, so a single file lies in it.
+        let file = path
+            .name
+            .file_name()
+            .filter(|_| volume.start == Start::File);
+        let subpath = below
+            .map(Path::as_os_str)
+            .or(file)
+            .map(|it| it.to_string_lossy());
+        self.add_volume(name, subpath.as_deref(), mount, definition);
+        let part = if below.is_some() { "a part of " } else { "" };
+        if !path.has_content() {
+            return format!("{part}the volume {name}");
+        }
+        let is_file = path.kind == Some(FileKind::File);
+        if volume.start == Start::Empty || below.is_none() && is_file != file.is_some() {
+            self.report.warn(
+                &mount.place,
+                "is not uploaded, because its volume began without these files, and may have newer data. \
+                 To upload them, give the path another name",
             );
-            self.has_written_upload |= is_new;
-            words += ", into which it is uploaded";
-        } else if path.name.is_absolute() && is_new {
+            return format!("{part}the volume {name}");
+        }
+        let upload =
+            json!({"path": mount.value.target, "from": path.from.to_string_lossy(), "keep": true});
+        definition.push("files", &mount.place, upload);
+        self.has_new_written_upload |= !volume.exists;
+        format!("uploaded into {part}the volume {name}")
+    }
+
+    /// Reports a volume that is hardly what the file means.
+    fn check_volume(&self, path: &LocalPath, volume: &PathVolume<'_>, target: &str, place: &Place) {
+        if self.volumes.has_volume_below(&path.name) {
             self.report.warn(
                 place,
-                "becomes a volume that starts empty. For that path on the agent, write `bind: {create_host_path: false}` in the long form",
+                "won't contain the data of a mounted path below it, which has its own volume. Mount that path as well",
             );
-        } else if path.kind.is_none()
-            && looks_like_file(&path.name)
-            && looks_like_file(Path::new(target))
-        {
-            self.report.warn(place, "names a file that doesn't exist, so the container finds a folder there, as in Docker");
         }
-        if self.above_other_volumes.contains(path.name.as_path()) {
-            self.report.warn(place, "doesn't show the data of a path below it, which has had a volume of its own before: mount that path, too");
+        let seems_a_file = looks_like_file(&path.name) && looks_like_file(Path::new(target));
+        let missing =
+            "names a file that doesn't exist: create it, or create the folder if it is one";
+        match (path.name.is_absolute(), seems_a_file) {
+            _ if volume.exists => {}
+            (true, true) => self.report.refuse(
+                place,
+                "names a file outside the project, which can't become a volume. Add `:ro` for the agent's file, or move \
+                 it beside the Compose file",
+            ),
+            (true, false) => self.report.warn(
+                place,
+                "becomes a volume that starts empty. For that path on the agent, write `bind: {create_host_path: false}` \
+                 in the long form",
+            ),
+            // The file may be in a volume of which only the cluster knows.
+            (false, true) if path.kind.is_none() && self.destination.volumes.is_none() => self.report.warn(place, missing),
+            (false, true) if path.kind.is_none() => self.report.refuse(place, missing),
+            (false, _) => {}
         }
-        self.used.insert(volume);
-        words
     }
 
     /// Returns a warning for each volume of the group that nobody mounts. Its data could seem lost.
     pub(super) fn unused_volumes(&self) -> impl Iterator<Item = String> {
-        let unused = self.destination.volumes.difference(&self.used);
-        unused.map(|name| format!("none of these services mounts the volume {name}. It keeps its data, and `mesos volumes` lists it"))
+        let all = self.destination.volumes.iter();
+        all.flat_map(|it| it.difference(&self.used)).map(|name| {
+            format!("none of these services mounts the volume {name}. It keeps its data, and `mesos volumes` lists it")
+        })
     }
 
     /// Returns the lines that say what each mount has become.
-    pub(super) fn summary(self) -> Vec<String> {
-        let lines = self.summary.into_iter().map(|((source, kind), users)| {
-            format!(
-                "mount {source}: {kind} ({})",
-                users.into_iter().collect::<Vec<_>>().join(", ")
-            )
+    pub(super) fn summary(self) -> impl Iterator<Item = String> {
+        let lines = self.summary.into_iter().map(|((source, words), users)| {
+            let users: Vec<_> = users.into_iter().collect();
+            format!("mount {source}: {words} ({})", users.join(", "))
         });
-        let mut lines: Vec<_> = lines.collect();
-        if self.has_written_upload {
-            lines.push("A volume keeps its services on one agent. Add `:ro` to an upload that they only read, and it needs none.".to_owned());
-        }
-        lines
+        let hint = "Writable mounts tie their services to one agent. Add `:ro` to those that are only read.";
+        lines.chain(self.has_new_written_upload.then(|| hint.to_owned()))
     }
 }
 
-fn is_on_agent(path: &Path, must_exist: bool) -> bool {
-    path.is_absolute()
-        && (must_exist
-            || path == Path::new("/")
-            || SYSTEM_PATHS.iter().any(|it| path.starts_with(it)))
+fn is_on_agent(path: &LocalPath, must_exist: bool) -> bool {
+    let (name, mut system) = (&path.name, SYSTEM_PATHS.split(' '));
+    name.is_absolute()
+        && (must_exist || name == Path::new("/") || system.any(|it| name.starts_with(it)))
 }
 
-/// Iterates over a path and the folders above it, from the nearest.
-fn folders_around(path: &Path) -> impl Iterator<Item = &Path> {
-    let steps = path
-        .components()
-        .rev()
-        .take_while(|it| matches!(it, Component::Normal(_)))
-        .count();
-    path.ancestors()
-        .take(steps + 1)
-        .filter(|it| !it.as_os_str().is_empty())
-}
-
+/// Returns whether a path ends in a name such as `app.conf` or `Caddyfile`.
 fn looks_like_file(path: &Path) -> bool {
-    path.extension().is_some_and(|it| it != "d")
-        || path
-            .file_name()
-            .is_some_and(|it| it.to_string_lossy().ends_with("file"))
-}
-
-/// Returns a name such as `data-db-5f0c21aa` for `./data/db`. The hash sets it apart from other paths and named volumes.
-///
-/// Stored data is found by this name, so it must never change.
-fn volume_name(path: &Path) -> String {
-    let path = path.to_string_lossy();
-    let words = path
-        .split(|it: char| !it.is_ascii_alphanumeric() && it != '_')
-        .filter(|it| !it.is_empty());
-    let readable: String = words
-        .flat_map(|it| it.chars().chain(['-']))
-        .take(MAX_READABLE_CHARS)
-        .collect();
-    let hash: String = Sha256::digest(path.as_bytes())
-        .iter()
-        .take(4)
-        .map(|it| format!("{it:02x}"))
-        .collect();
-    readable + &hash
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let extension = path.extension().unwrap_or_default().to_string_lossy();
+    extension.starts_with(char::is_alphabetic) && extension != "d"
+        || name.starts_with(char::is_uppercase) && name.ends_with("file")
 }

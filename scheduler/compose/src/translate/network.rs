@@ -97,7 +97,7 @@ fn check_separation(project: &Project, report: &Report) {
     for (networks, (name, service)) in &distinct {
         if let Some((_, (other, _))) = distinct.iter().find(|it| it.0.is_disjoint(networks)) {
             let message = format!(
-                "doesn't keep {name} from {other}: all services of the project are in one network"
+                "lets {name} reach {other}, although they share no network: here a project has only one"
             );
             return report.warn(&service.networks.place, &message);
         }

@@ -30,7 +30,8 @@ const MAX_CHECK_FAILURES: u32 = 500;
 pub(super) struct Order<'a> {
     project: &'a Project,
     report: &'a Report,
-    jobs: BTreeSet<&'a str>,
+    /// The jobs, each with whether only its `restart` says so.
+    jobs: BTreeMap<&'a str, bool>,
 }
 
 impl<'a> Order<'a> {
@@ -43,12 +44,14 @@ impl<'a> Order<'a> {
         let awaited: BTreeSet<_> = dependencies
             .map(|(name, it)| (name.as_str(), it.value.condition))
             .collect();
-        let is_job = |name: &str, service: &Service| {
+        let as_job = |(name, service): (&'a String, &Service)| {
+            let name = name.as_str();
             let is_awaited = |condition| awaited.contains(&(name, condition));
             let Lifecycle {
                 restart,
                 check,
                 mode,
+                replicas,
                 ..
             } = &service.lifecycle;
             let seems_to_end = restart
@@ -59,13 +62,12 @@ impl<'a> Order<'a> {
                 && !is_awaited(Condition::Started)
                 && !is_awaited(Condition::Healthy)
                 && runs_once(&service.lifecycle);
-            seems_to_end || is_awaited(Condition::Completed) || mode.value == Mode::Job
+            let must_end = is_awaited(Condition::Completed) || mode.value == Mode::Job;
+            // Files switch a service off in this way. It stays a service, without instances.
+            let is_off = replicas.as_ref().is_some_and(|it| it.value == 0);
+            (seems_to_end || must_end && !is_off).then_some((name, !must_end))
         };
-        let jobs = project
-            .services
-            .iter()
-            .filter(|(name, it)| is_job(name, it));
-        let jobs = jobs.map(|it| it.0.as_str()).collect();
+        let jobs = project.services.iter().filter_map(as_job).collect();
         Self {
             project,
             report,
@@ -74,7 +76,14 @@ impl<'a> Order<'a> {
     }
 
     pub(super) fn is_job(&self, name: &str) -> bool {
-        self.jobs.contains(name)
+        self.jobs.contains_key(name)
+    }
+
+    /// Returns a line for each service that is taken for a job.
+    pub(super) fn summary(&self) -> impl Iterator<Item = String> {
+        self.jobs.iter().filter(|it| *it.1).map(|(name, _)| {
+            format!("{name} runs as a job, because it is never restarted. Remove that setting if it keeps running.")
+        })
     }
 
     pub(super) fn add(
@@ -115,7 +124,7 @@ impl<'a> Order<'a> {
             if dependency.condition == Condition::Healthy && awaited.lifecycle.check.is_none() {
                 self.report.warn(
                     place,
-                    "waits only until that service has run for some seconds: give it a `healthcheck`, because the image's is not run",
+                    &format!("can't wait for the health of {name}, because an image's HEALTHCHECK is not run. Add a `healthcheck` to {name}"),
                 );
             }
             // Without the slash, the name would first be looked for inside the group.
@@ -209,8 +218,14 @@ impl<'a> Order<'a> {
             .as_ref()
             .map(|it| add_check(it, definition))
             .filter(|it| *it > ROLLOUT_TIMEOUT);
-        if may_start_early || slow_check.is_some() {
-            let rollout = json!({"max_failures": may_start_early.then_some(EARLY_FAILURES), "timeout": slow_check.map(time)});
+        if may_start_early || slow_check.is_some() || lifecycle.stops_first {
+            let none = lifecycle.stops_first.then_some(0);
+            let rollout = json!({
+                "max_failures": may_start_early.then_some(EARLY_FAILURES),
+                "timeout": slow_check.map(time),
+                "min_healthy": none,
+                "max_over": none,
+            });
             definition.set("rollout", &service.place, rollout);
         }
     }

@@ -3,7 +3,7 @@
 use model::host_access::{is_in_sandbox, is_remote};
 
 use crate::proxy::SYSTEM_PORTS;
-use crate::spec::{Engine, File, IpcMode, Task, Ulimit, Volume, VolumeSource};
+use crate::spec::{Engine, File, IpcMode, TIME_ZONE_FILES, Task, Ulimit, Volume, VolumeSource};
 
 /// Something on the host that rules can allow.
 pub(super) enum HostAccess<'a> {
@@ -31,7 +31,7 @@ impl<'a> Identity<'a> {
     /// users of a confined image, which reach nothing of the host.
     pub(crate) fn of(task: &'a Task, group_user: Option<&'a str>) -> Self {
         let named = task.user.as_deref();
-        let is_mounted = |it: &Volume| source(task, &it.source).is_some() && !is_own(&it.source);
+        let is_mounted = |it: &Volume| source(task, it).is_some() && !is_own(&it.source);
         let reaches_host = exceptions(task).next().is_some()
             || shares_ipc(task)
             || task.volumes.iter().any(is_mounted);
@@ -110,7 +110,7 @@ pub(super) fn host_access<'a>(
         .volumes
         .iter()
         .filter(|it| identity.image_user.is_none() || !is_own(&it.source));
-    all.extend(volumes.filter_map(|it| source(task, &it.source)));
+    all.extend(volumes.filter_map(|it| source(task, it)));
     all
 }
 
@@ -157,8 +157,18 @@ fn fetched_paths(task: &Task) -> impl Iterator<Item = HostAccess<'_>> {
     })
 }
 
-fn source<'a>(task: &Task, source: &VolumeSource) -> Option<HostAccess<'a>> {
-    match source {
+fn source<'a>(task: &Task, volume: &Volume) -> Option<HostAccess<'a>> {
+    // Many images mount these. The Mesos containerizer checks that all users of the host may read them anyway.
+    let is_public = |path: &str| {
+        volume.read_only
+            && TIME_ZONE_FILES.contains(&path)
+            && task.engine() == Engine::Mesos
+            && task
+                .image_like_docker()
+                .is_some_and(|it| it.docker_defaults)
+    };
+    match &volume.source {
+        VolumeSource::Host(path) if is_public(path) => None,
         VolumeSource::Persistent { .. } | VolumeSource::Group { .. } => None,
         VolumeSource::Secret(_) => None,
         // All teams share their names, and the options of a driver can name any path.

@@ -46,7 +46,9 @@ pub use task::{IpcMode, Linux, NamedNetwork};
 pub use update::Edition;
 pub(crate) use update::SERVICE_PORTS;
 pub use validate::{MAX_INSTANCES, Problem};
-pub use volume::{GroupVolume, PLACEHOLDER_PATH, UNSIZED_MEGABYTES, Volume, VolumeSource};
+pub use volume::{
+    GroupVolume, PLACEHOLDER_PATH, TIME_ZONE_FILES, UNSIZED_MEGABYTES, Volume, VolumeSource,
+};
 
 /// The definition of a workload.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

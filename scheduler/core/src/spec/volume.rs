@@ -18,6 +18,9 @@ pub const UNSIZED_MEGABYTES: u64 = 1;
 /// The path of a placeholder in the sandbox.
 pub const PLACEHOLDER_PATH: &str = ".mesos-placeholder";
 
+/// The files of the host that every agent lets an image read.
+pub const TIME_ZONE_FILES: [&str; 2] = ["/etc/localtime", "/etc/timezone"];
+
 /// Maximum length of the name of a group's volume.
 const MAX_NAME_BYTES: usize = 100;
 

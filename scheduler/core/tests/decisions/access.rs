@@ -6,8 +6,8 @@ use std::sync::Arc;
 use scheduler_core::access::{Client, Rights};
 use scheduler_core::request::{AfterKill, Answer, Change, MoveStep, Refusal, Request};
 use scheduler_core::spec::{
-    Container, Engine, EnvValue, Fetch, File, FileContent, Job, Linux, Mount, Pod, PodContainer,
-    Port, Spec, Task, Ulimit, Volume, VolumeSource,
+    Container, Engine, EnvValue, Fetch, File, FileContent, ImageRules, Job, Linux, Mount, Pod,
+    PodContainer, Port, Spec, Task, Ulimit, Volume, VolumeSource,
 };
 use scheduler_core::{Groups, Input};
 use serde_json::{Value, json};
@@ -315,6 +315,35 @@ fn make_team(cluster: &mut Cluster) {
         roles: [("shop".to_owned(), "apps".parse().unwrap())].into(),
         users: [("shop".to_owned(), "shop".to_owned())].into(),
     }));
+}
+
+#[test]
+fn an_image_reads_the_time_zone_without_a_right() {
+    let mut cluster = Cluster::new(1);
+    make_team(&mut cluster);
+    let mounting = |path: &str, read_only, engine| {
+        let spec = web(|it| {
+            it.volumes = host(path);
+            it.volumes[0].read_only = read_only;
+            it.container = docker(|it| {
+                (it.engine, it.rules, it.docker_defaults) = (engine, ImageRules::Docker, true);
+            });
+        });
+        deploy(put("shop/web", spec))
+    };
+    for (path, read_only, engine) in [
+        ("/etc/localtime", false, Engine::Mesos),
+        ("/etc/localtime", true, Engine::Docker),
+        ("/etc/hostname", true, Engine::Mesos),
+    ] {
+        assert_forbidden(&mut cluster, mounting(path, read_only, engine), path);
+    }
+    ask(
+        &mut cluster,
+        ann(),
+        mounting("/etc/localtime", true, Engine::Mesos),
+    )
+    .unwrap();
 }
 
 #[test]

@@ -138,7 +138,12 @@ pub(crate) fn differences(old: &[File], new: &[File]) -> Vec<String> {
             note(file, "added");
             continue;
         };
-        if before.content != file.content {
+        if before.content != file.content && file.changes == FileChanges::Kept {
+            note(
+                file,
+                "changed. Your new, changed and removed files will change the data in its volume",
+            );
+        } else if before.content != file.content {
             note(file, "changed");
         }
         for (key, changes) in [

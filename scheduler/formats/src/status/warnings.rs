@@ -55,8 +55,14 @@ fn lost_volume(task: &Task, path: &str) -> Option<String> {
         ),
         None => "which has no volume, so each restart loses it".to_owned(),
     };
+    // Only a member of a private network can come from a Compose file.
+    let in_compose = task
+        .private_network
+        .as_ref()
+        .map(|_| format!(", or `- {path}` in a Compose file"));
     Some(format!(
-        "The image has data in {path}, {danger}. To keep it, add `{{path: {path}, size: 1GB}}` to `volumes`."
+        "The image has data in {path}, {danger}. To keep it, add `{{path: {path}, size: 1GB}}` to `volumes`{}.",
+        in_compose.unwrap_or_default()
     ))
 }
 

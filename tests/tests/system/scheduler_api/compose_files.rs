@@ -215,7 +215,8 @@ fn a_project_is_tried_stored_printed_and_changed() {
     }
 
     write("password.txt", "hunter3");
-    let changed = mesos(0, "deploy --no-wait .");
+    assert_has(&mesos(1, "deploy ."), "name the files to deploy");
+    let changed = mesos(0, "deploy --no-wait compose.yaml");
     assert_has(
         &changed,
         "shop/db: changed\n  file /run/secrets/password: changed",
@@ -232,7 +233,7 @@ fn a_project_is_tried_stored_printed_and_changed() {
 
     write("compose.yaml", "services: {db: {image: db}}");
     assert_has(
-        &mesos(0, "deploy --dry-run ."),
+        &mesos(0, "deploy --dry-run compose.yaml"),
         "`mesos remove shop/Web` removes it",
     );
 }
