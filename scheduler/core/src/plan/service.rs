@@ -220,8 +220,8 @@ impl<'a> Planner<'a, '_> {
         counted
     }
 
-    /// Returns whether the target has instances, and all that can be launched by now have begun to run. Further ones
-    /// may wait until these are available, which in turn may need a workload that waits for their start.
+    /// Returns whether the target has instances, and all that can be launched by now have begun to run. Only the
+    /// first step counts: later steps wait for health, which may depend on a workload that waits for this start.
     fn has_started(&self) -> bool {
         let mut current = self.members.iter().filter(|it| it.is_current);
         self.plan.launch.is_empty()
@@ -474,7 +474,7 @@ impl<'a> Planner<'a, '_> {
         let mut new = self
             .members
             .iter()
-            .filter(|it| it.is_current && !is_kept(it));
+            .filter(|it| it.is_current && !(is_scaling && is_kept(it)));
         if let Some(reason) = new.find_map(|it| it.gating_failure(self.workload)) {
             return Progress::Failed(reason);
         }

@@ -105,6 +105,21 @@ fn an_unhealthy_new_instance_reverts_its_rollout_at_once() {
 }
 
 #[test]
+fn deploying_an_unhealthy_first_version_again_fails_at_once() {
+    let cluster = &mut Cluster::new(1);
+    let first = force(cluster, vec![put("web", gated("v1", 1))]);
+    cluster.pass(2);
+    let task = task_of(cluster, "v1");
+    check(cluster, &task, false, 3);
+    reason(cluster.finish(&first, |_| {}));
+    let second = force(cluster, vec![put("web", gated("v1", 1))]);
+    cluster.pass(5);
+    assert!(!cluster.scheduler.state().deployments.contains_key(&second));
+    let reason = reason(cluster.finish(&second, |_| {}));
+    assert!(reason.contains("health check 3 times"), "{reason}");
+}
+
+#[test]
 fn a_service_starts_once_its_dependency_runs_healthy_or_not() {
     with_and_without_failovers(1, |cluster| {
         cluster.is_silent = true;

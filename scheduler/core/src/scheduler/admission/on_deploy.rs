@@ -9,8 +9,7 @@ use crate::request::Refusal;
 use crate::spec::Spec;
 use crate::state::{Gates, Revision, Stage, State, Workload};
 
-/// Returns whether a request that names a job, and doesn't change its definition, still needs a version of it: to try
-/// its run again, or for a rollback to call that run off.
+/// Returns whether an unchanged job needs a new version: to retry a failed run, or to cancel a pending run in a rollback.
 pub(super) fn needs_new_version(job: &Workload, is_rollback: bool) -> bool {
     let is_due = if is_rollback {
         job.stage != Stage::Done

@@ -45,8 +45,7 @@ pub(crate) fn apply(store: &mut Store, mut edits: Edits, turn: &mut Turn<'_, '_>
     }
 }
 
-/// Returns whether a job's runs end with its version: they would hold up the run of a new definition, or the version that
-/// they are to prove is taken back.
+/// Returns whether to kill a job's active runs: its definition has changed, or its deployment is rolled back.
 fn ends_runs(old: &Workload, next: &Revision, next_runs: bool) -> bool {
     if next_runs {
         *old.spec() != next.spec
@@ -93,7 +92,7 @@ fn redefined(
         (Kind::Job(_), former) => Stage::Waiting {
             before: Some(next.version),
             since: match former {
-                Stage::Waiting { since, .. } if !has_failed => since,
+                Stage::Waiting { since: earlier, .. } if !has_failed => earlier,
                 _ => since,
             },
         },

@@ -20,7 +20,7 @@ pub(crate) fn start_unless_waiting(store: &mut Store, name: &Name, now: Timestam
         return None;
     };
     let current = Arc::clone(&workload.current);
-    // Only a deployment starts a job's run. It is recorded after its changes, and a failed job has none any more.
+    // Start no run without a deployment: it isn't recorded yet, or it has failed.
     if current.spec.runs_on_deploy() && workload.deployment.is_none() {
         return None;
     }

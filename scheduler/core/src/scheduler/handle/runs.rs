@@ -47,7 +47,7 @@ pub(crate) fn trigger(
     if let Some(run) = runs.active.last_mut() {
         run.env = env;
     }
-    // A success makes up for the run of a deployment that has failed.
+    // If the deployment's run has failed, let this run decide the version's outcome.
     let job = store.edit_job(name)?;
     if is_plain && job.deployment.is_none() && job.stage != Stage::Done {
         rollouts::await_run(job, number, now);

@@ -47,7 +47,7 @@ pub(crate) fn received(
     if workload.spec().resumes() && update.hides_cause() && may_be_resent {
         return;
     }
-    // The same holds for an instance that may have finished. Without that update it is replaced.
+    // Wait for the executor's own update: only that one says whether the instance has finished by itself.
     let may_finish =
         (workload.spec_of(&old).service()).is_some_and(|it| it.restart == Restart::OnFailure);
     if may_finish && update.hides_own_exit() && may_be_resent {

@@ -9,7 +9,6 @@ use simulator::parts::EPOCH;
 use super::{Expectation, Report, Rule};
 use crate::events::Event;
 use crate::scheduler::facts::{Change, Fact, Launch, Run};
-use crate::scheduler::plan::Part;
 use crate::scheduler::truth::Truth;
 use crate::scheduler::workloads::{Job, Layout, Program, Trigger};
 
@@ -110,10 +109,9 @@ impl Rule for Changes {
                 .service(workload)
                 .filter(|it| it.layout != Layout::PerAgent)?;
             // Finished instances are not wanted any more.
-            let has_finished = truth.plan.part(workload) == Some(Part::Setup);
-            let shown = status["availability"]["wanted"]
-                .as_u64()
-                .filter(|_| !has_finished)?;
+            let instances = status["instances"].as_array().into_iter().flatten();
+            let finished = instances.filter(|it| it["state"] == "finished").count();
+            let shown = status["availability"]["wanted"].as_u64()? + finished as u64;
             truth.judges("changes", &[]);
             (shown != count as u64)
                 .then(|| format!("w{workload} has the count {shown} instead of {count}"))
