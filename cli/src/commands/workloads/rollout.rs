@@ -156,7 +156,16 @@ async fn conclude(
         )
         .into());
     };
-    match wait(scheduler, &revert, warnings).await? {
+    let mut outcome = wait(scheduler, &revert, warnings).await?;
+    // If another service of the deployment fails later, a further revert takes the place of the first.
+    while let Some(Outcome::Failed {
+        reverted_by: Some(next),
+        ..
+    }) = outcome
+    {
+        outcome = wait(scheduler, &next, warnings).await?;
+    }
+    match outcome {
         Some(Outcome::Succeeded) => {
             Err(format!("It was reverted.{}", removed(scheduler, id).await).into())
         }
