@@ -15,7 +15,7 @@ MISTAKES = [
     "{service: a, ports: ['80:8080']}",
     "{service: a, env: [A=b]}",
     "{service: a, rollout: {max_over: 25%}}",
-    "{service: a, volumes: [{path: a}]}",
+    "{service: a, volumes: [{size: 1}]}",
     "{service: a, schedule: '@daily'}",
     "[{job: a, instances: 2}]",
 ]
