@@ -101,7 +101,7 @@ impl<'a> Project<'a> {
     }
 
     fn instances(&self) -> BTreeMap<String, Instance> {
-        let list = self.run(r#"mesos ps --state=running | sed -n "s|^$GROUP/||p""#);
+        let list = self.run(r#"mesos ps --state=running 2> /dev/null | sed -n "s|^$GROUP/||p""#);
         let mut instances = BTreeMap::new();
         for line in list.lines() {
             let (service, _) = line.split_once('@').unwrap();
