@@ -136,10 +136,14 @@ fn volume_row(it: &VolumeStatus) -> [String; 6] {
         Some(folder) => format!("WORK_DIR/{folder}"),
         None => format!("…/{}", it.id),
     };
-    let (path, state, host) = (it.path.clone(), it.state.clone(), it.host.clone());
+    let (state, host) = (it.state.clone(), it.host.clone());
+    let (name, instance) = match it.sharers {
+        Some(_) => (it.service.clone(), "all".to_owned()),
+        None => (it.path.clone(), it.instance_name()),
+    };
     [
-        path,
-        it.instance_name(),
+        name,
+        instance,
         state,
         size.unwrap_or_default(),
         host,

@@ -151,7 +151,8 @@ fn services(facts: &Facts) -> Vec<Finding> {
         count += 1;
         let named = (status, format!("{}/{}", it.available, it.wanted));
         // Several agents may share a host. Earlier schedulers don't say what runs on each agent.
-        let can_spread = !status.is_per_agent && status.name != proxy::NAME;
+        let can_spread =
+            !status.is_per_agent && !status.has_only_group_volumes && status.name != proxy::NAME;
         if let Some(imbalance) = &status.imbalance {
             uneven.push((status, imbalance.clone()));
         } else if can_spread && it.wanted > 1 && it.available > 1 && it.hosts == 1 {

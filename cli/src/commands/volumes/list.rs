@@ -54,6 +54,8 @@ pub(super) async fn list(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
             listed.insert(id.to_owned());
             let known = of_services.get(id);
             let shared = known.and_then(sharers);
+            // Each sharer has its own path.
+            let mount = mount.filter(|_| shared.is_none());
             let sharing = if volume.is_shared() && shared.is_none() {
                 " (shared)"
             } else {

@@ -163,8 +163,12 @@ impl Mover<'_> {
         let copies = self.wait_for_room().await?.copies;
         self.moving
             .get_or_init(|| copies.keys().map(ToString::to_string).collect());
+        // The volumes of a group are all on one disk.
+        let (is_one_disk, mut taken) = (!self.sharers().is_empty(), 0);
         for (from, to) in &copies {
-            pairs.push(self.check(from, to).await?);
+            let pair = self.check(from, to, taken).await?;
+            taken += if is_one_disk { pair.contents.bytes } else { 0 };
+            pairs.push(pair);
         }
         match &self.sharers()[..] {
             [] => note(&format!("Stopping {instance}")),
@@ -214,7 +218,12 @@ impl Mover<'_> {
     }
 
     /// Checks that both agents take part, and that the data fits.
-    async fn check(&self, from: &VolumeId, to: &VolumeId) -> Result<Pair, Box<dyn Error>> {
+    async fn check(
+        &self,
+        from: &VolumeId,
+        to: &VolumeId,
+        taken_bytes: u64,
+    ) -> Result<Pair, Box<dyn Error>> {
         let cluster = self.scheduler.cluster;
         let from = VolumeName::unique(from.as_str()).find(cluster).await?;
         let contents = from.measure().await?.contents;
@@ -232,8 +241,9 @@ impl Mover<'_> {
             )
             .into());
         }
-        if contents.bytes > usage.room_bytes {
-            let (host, room) = (self.host, size(usage.room_bytes));
+        let total = contents.bytes.saturating_add(taken_bytes);
+        if total > usage.room_bytes {
+            let (host, needed, room) = (self.host, size(total), size(usage.room_bytes));
             return Err(format!(
                 "the data needs {needed}, and the disk of {host} has room for {room}"
             )

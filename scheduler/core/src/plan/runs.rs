@@ -104,9 +104,11 @@ impl Plan {
             return;
         };
         // A stopped attempt needs no proof of its end, since the master offers no volume that a task still uses.
-        if attempt.goal != Goal::Run {
+        // It does offer shared ones.
+        let shares = !attempt.group_volumes.is_empty();
+        if attempt.goal != Goal::Run && !shares {
             self.give_up.push(attempt.id.clone());
-        } else if attempt.keeps_volumes() {
+        } else if shares || attempt.keeps_volumes() {
             self.obstacle = Some(Obstacle::AgentAway(attempt.agent.host.clone()));
         } else if self.has_timed_out(since, UNREACHABLE_TIMEOUT, situation) {
             self.give_up.push(attempt.id.clone());

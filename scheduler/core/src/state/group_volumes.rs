@@ -11,7 +11,7 @@ use std::sync::Arc;
 use model::AgentId;
 
 use super::{Instance, Phase, State, Workload};
-use crate::spec::{PLACEHOLDER_PATH, Task};
+use crate::spec::{PLACEHOLDER_PATH, Task, stable_hash};
 use crate::{InstanceId, Name, VolumeId};
 
 /// The end of a keeper's name. No service's name has a `#`.
@@ -32,7 +32,9 @@ impl Name {
     /// Returns the start of the IDs of a keeper's copies. After a restore, it tells which volume an unknown one is.
     pub(crate) fn copy_prefix(&self) -> String {
         let volume = self.kept_volume().unwrap_or_default();
-        format!("{}.volume-", volume.replace('/', "_"))
+        // Names may have a `_` of their own, so the hash tells `shop/db_data` from `shop_db/data`.
+        let hash = stable_hash(volume) >> 32;
+        format!("{}.volume-{hash:08x}-", volume.replace('/', "_"))
     }
 }
 
@@ -177,7 +179,8 @@ impl State {
         })
     }
 
-    /// Returns whether a keeper has no current copy, and one on this agent would be apart from the connected volumes.
+    /// Returns whether a copy that returns on this agent must stay abandoned, because it would become the current one while
+    /// the connected volumes are on another agent.
     pub(crate) fn is_bound_elsewhere(&self, keeper: &Workload, agent: &AgentId) -> bool {
         let mut holders = self
             .connected(keeper)

@@ -30,6 +30,9 @@ pub struct Restored {
     pub given_up: BTreeSet<TaskId>,
     /// The services that may start instances beside unknown tasks and volumes.
     pub abandoned: BTreeSet<Name>,
+    /// The instances that hold the copies of groups' volumes which were adopted since the restore.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub adopted_copies: BTreeSet<InstanceId>,
 }
 
 /// A persistent volume that no instance has.

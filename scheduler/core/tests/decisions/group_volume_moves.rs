@@ -8,6 +8,7 @@ use scheduler_core::{MoveId, VolumeId};
 use crate::cluster::{Cluster, job, name, put};
 use crate::group_volumes::{copies, copy, deploy_all, id_of, mounted, on, sharer, trigger, with};
 use crate::jobs::results;
+use crate::restored::adopt_tasks;
 use crate::rollouts::with_and_without_failovers;
 use crate::seeds::restore;
 use crate::volumes::database;
@@ -158,5 +159,26 @@ fn a_state_from_before_a_move_starts_nothing_on_the_old_copy() {
         ))
         .unwrap();
     cluster.pass(10);
+    assert_eq!((mounted(cluster), copies(cluster)), ([new].into(), 2));
+}
+
+#[test]
+fn an_unknown_old_copy_does_not_hold_up_a_service_whose_tasks_were_adopted() {
+    let cluster = &mut Cluster::new(2);
+    deploy_all(cluster, vec![sharer("x", 0, &["a"])]);
+    let export = cluster.records.clone();
+    deploy_all(cluster, vec![on("a0", sharer("first", 1, &["a"]))]);
+    cluster.deploy(Change::Remove(name("shop/first")));
+    cluster.deploy(Change::Scale(name("shop/x"), 1));
+    let mover = Mover::begin(cluster);
+    mover.step(cluster, MoveStep::Stop).unwrap();
+    mover.step(cluster, MoveStep::Finish).unwrap();
+    let new = id_of(cluster, "a");
+    restore(cluster, export);
+    cluster.start(Change::Scale(name("shop/x"), 1));
+    cluster.pass(60);
+    adopt_tasks(cluster, "shop/x").unwrap();
+    cluster.pass(30);
+    cluster.deploy(Change::Restart(name("shop/x")));
     assert_eq!((mounted(cluster), copies(cluster)), ([new].into(), 2));
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use messages::v1::{TaskInfo, TaskState};
 use model::Resources;
 use scheduler_core::VolumeId;
-use scheduler_core::request::{Adoption, Change, Refusal, Request};
+use scheduler_core::request::{Adoption, AfterKill, Change, Refusal, Request};
 use scheduler_core::spec::{Constraint, DiskChoice, Job, Operator, Spec, Volume, VolumeSource};
 use scheduler_core::state::{Instance, Obstacle, Outcome, RunResult};
 
@@ -459,6 +459,28 @@ fn a_copy_that_returns_never_displaces_the_one_in_use() {
             assert_eq!(id_of(cluster, "a"), used);
             assert_eq!((mounted(cluster), copies(cluster)), ([used].into(), 2));
         }
+    });
+}
+
+#[test]
+fn neither_a_removal_nor_a_wipe_gives_up_an_unreachable_task() {
+    with_and_without_failovers(2, |cluster| {
+        let migrate = put("shop/migrate", with(job("slow", Job::default()), &["a"]));
+        deploy_all(cluster, vec![sharer("db", 1, &["a"]), migrate]);
+        trigger(cluster, "shop/migrate");
+        let (ids, then, force) = (vec![task_of(cluster, "db")], AfterKill::Wipe, false);
+        cluster.cut_off(&copy(cluster, "a").agent.host.clone());
+        cluster.pass(10);
+        let wipe = cluster.request(Request::Kill { ids, then, force });
+        assert!(matches!(wipe, Err(Refusal::Conflict(_))));
+        cluster
+            .change(vec![Change::Remove(name("shop/migrate"))])
+            .unwrap();
+        cluster.pass(100);
+        assert_eq!(cluster.workload("shop/migrate").tasks().count(), 1);
+        cluster.heal();
+        cluster.pass(100);
+        assert_eq!((cluster.count("db"), cluster.count("slow")), (1, 0));
     });
 }
 

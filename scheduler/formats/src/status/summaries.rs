@@ -225,6 +225,12 @@ pub(super) fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String>
                 "`mesos volumes` lists them, and `mesos volumes move VOLUME {one}` brings one from {other} to the others."
             ));
         }
+        Obstacle::UnknownVolume(id) if spec.task.has_group_volumes() => {
+            return Some(format!(
+                "`mesos state adopt {name} --volume={id}` uses it, and `mesos abandon {name}` goes on without it. \
+                 First look at `mesos volumes`: after a move, it may be an old copy."
+            ));
+        }
         Obstacle::UnknownVolume(id) => {
             return Some(format!(
                 "`mesos state adopt {name} --volume={id}` uses it, and `mesos abandon {name}` starts on an empty one."

@@ -204,6 +204,9 @@ impl NewCopy {
         };
         if let Some(restored) = store.restored_mut() {
             restored.volumes.retain(|id, _| Some(id) != copy.copy_id());
+            restored
+                .adopted_copies
+                .extend(has_data.then(|| copy.id.clone()));
         }
         store.put_instance(&self.keeper, copy);
         let Some(displaced) = displaced else {
@@ -246,8 +249,8 @@ pub(super) fn task_started(store: &mut Store, workload: &Workload, instance: &In
     }
 }
 
-/// Records that a task has certainly not started. A copy of which that is true for all tasks is wiped, so that it
-/// doesn't bind its sharers to an agent on which they can't start.
+/// Records that a task has certainly not started. Wipes a copy on which no task has ever started, so that its
+/// sharers can try another agent.
 pub(super) fn task_not_started(store: &mut Store, workload: &Workload, instance: &Instance) {
     let task = &workload.spec_of(instance).task;
     for (keeper, copy) in untouched(store, &workload.name, task, &instance.group_volumes) {

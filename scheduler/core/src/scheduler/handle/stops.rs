@@ -87,6 +87,16 @@ pub(crate) fn kill(
     for id in ids {
         let found = deployer.store.find_instance(id);
         let (workload, instance) = found.ok_or_else(|| Refusal::UnknownTask(id.clone()))?;
+        // Its successor would get the same shared volume while it may still run.
+        if then == AfterKill::Wipe
+            && instance.phase == Phase::Unreachable
+            && !instance.group_volumes.is_empty()
+        {
+            let name = &workload.name;
+            return Err(Refusal::Conflict(format!(
+                "the task may still use a volume of its group: `mesos abandon {name}` gives up its agent"
+            )));
+        }
         victims.insert(instance.id.clone(), (workload, instance));
     }
     let mut accepted = Accepted::new(deployer.store.version, None);
@@ -137,8 +147,14 @@ pub(crate) fn unblock(
             .connected(&workload)
             .into_iter()
             .filter(|it| it.name != *name);
+        // A sharer goes on waiting for unknown tasks and volumes of its own.
+        let waits_for_more = |it: &Workload| {
+            let restored = store.restored_for(&it.name);
+            restored.is_some_and(|restored| restored.tasks_of(&it.name).next().is_some())
+                || !it.spec().task.needs_placeholder()
+        };
         let sharers: Vec<_> = sharers
-            .filter(|it| !it.is_removed)
+            .filter(|it| !it.is_removed && !waits_for_more(it))
             .map(|it| it.name.clone())
             .collect();
         if let Some(restored) = store.restored_mut() {

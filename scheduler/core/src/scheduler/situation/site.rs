@@ -34,7 +34,7 @@ pub(crate) fn gather<'a>(store: &'a Store, agents: &Agents, workload: &'a Worklo
     let is_ending =
         |task: &Instance| task.goal != Goal::Run && copies.iter().any(|it| task.mounts(it));
     Site {
-        hold: (restored.and_then(|it| against_restored(it, name, task, creates)))
+        hold: (restored.and_then(|it| against_restored(store, it, name, task, creates)))
             .or(moving.map(|it| Obstacle::VolumesMoving(it.agent.host.clone())))
             .or(split),
         ending: tasks.filter(|it| is_ending(it.1)).collect(),
@@ -47,13 +47,24 @@ pub(crate) fn gather<'a>(store: &'a Store, agents: &Agents, workload: &'a Worklo
 
 /// Returns why a task might get an empty or outdated copy, although the cluster has one that the state doesn't know.
 fn against_restored(
+    state: &State,
     restored: &Restored,
     name: &Name,
     task: &Task,
     creates: bool,
 ) -> Option<Obstacle> {
+    // If the state has taken over a copy with its tasks, any other is older.
+    let is_adopted = |copy: &Instance| {
+        let mut instances = state.neighbours(name).flat_map(|it| it.instances.values());
+        restored.adopted_copies.contains(&copy.id) && instances.any(|it| it.mounts(copy))
+    };
     let mut keepers = task
         .group_volumes()
+        .filter(|it| {
+            !(state.keeper(name, it.name))
+                .and_then(|it| it.current_copy())
+                .is_some_and(is_adopted)
+        })
         .filter_map(|it| name.keeper_of(it.name));
     if let Some(id) = keepers.find_map(|it| restored.copy_for(&it)) {
         return Some(Obstacle::UnknownVolume(id.clone()));
@@ -79,7 +90,7 @@ fn misfit(
         None if known.resources.as_ref()?.free.disk().to_f64()
             < missing_megabytes(state, name, task) =>
         {
-            "the disk space for a further one".to_owned()
+            "the disk space for a new volume".to_owned()
         }
         None => return None,
     };
