@@ -477,7 +477,8 @@ fn neither_a_removal_nor_a_wipe_gives_up_an_unreachable_task() {
             .change(vec![Change::Remove(name("shop/migrate"))])
             .unwrap();
         cluster.pass(100);
-        assert_eq!(cluster.workload("shop/migrate").tasks().count(), 1);
+        let removed = &cluster.scheduler.state().workloads[&name("shop/migrate")];
+        assert_eq!(removed.tasks().count(), 1);
         cluster.heal();
         cluster.pass(100);
         assert_eq!((cluster.count("db"), cluster.count("slow")), (1, 0));
