@@ -49,7 +49,7 @@ pub struct Translation {
     pub origins: Origins,
     /// The keys that have no effect, or another one than in Compose.
     pub warnings: Vec<String>,
-    /// Lines that say what each mount has become, and which services are taken for jobs.
+    /// Lines that say what each mount has become.
     pub summary: Vec<String>,
 }
 
@@ -93,7 +93,7 @@ impl Project {
             definitions,
             origins,
             warnings,
-            summary: mounts.summary().chain(order.summary()).collect(),
+            summary: mounts.summary().collect(),
         })
     }
 }

@@ -94,7 +94,10 @@ fn dependencies_order_and_set_up_services_are_jobs() {
     assert_eq!((&db["health"], &db["restart"]), (&health, &Value::Null));
     assert_eq!(db["rollout"], json!({"timeout": "1320s"}));
     assert_eq!(case.translation().definitions.len(), 5);
-    assert_has(&case.translation().summary.concat(), "seed runs as a job");
+    assert_has(
+        &case.warnings(),
+        "services.seed.restart makes the service a job",
+    );
 }
 
 #[test]

@@ -30,8 +30,7 @@ const MAX_CHECK_FAILURES: u32 = 500;
 pub(super) struct Order<'a> {
     project: &'a Project,
     report: &'a Report,
-    /// The jobs, each with whether only its `restart` says so.
-    jobs: BTreeMap<&'a str, bool>,
+    jobs: BTreeSet<&'a str>,
 }
 
 impl<'a> Order<'a> {
@@ -65,7 +64,13 @@ impl<'a> Order<'a> {
             let must_end = is_awaited(Condition::Completed) || mode.value == Mode::Job;
             // Files switch a service off in this way. It stays a service, without instances.
             let is_off = replicas.as_ref().is_some_and(|it| it.value == 0);
-            (seems_to_end || must_end && !is_off).then_some((name, !must_end))
+            if let Some(restart) = restart.as_ref().filter(|_| seems_to_end && !must_end) {
+                report.warn(
+                    &restart.place,
+                    "makes the service a job, which the deployment waits for. Remove this key if it keeps running",
+                );
+            }
+            (seems_to_end || must_end && !is_off).then_some(name)
         };
         let jobs = project.services.iter().filter_map(as_job).collect();
         Self {
@@ -76,14 +81,7 @@ impl<'a> Order<'a> {
     }
 
     pub(super) fn is_job(&self, name: &str) -> bool {
-        self.jobs.contains_key(name)
-    }
-
-    /// Returns a line for each service that is taken for a job.
-    pub(super) fn summary(&self) -> impl Iterator<Item = String> {
-        self.jobs.iter().filter(|it| *it.1).map(|(name, _)| {
-            format!("{name} runs as a job, because it is never restarted. Remove that setting if it keeps running.")
-        })
+        self.jobs.contains(name)
     }
 
     pub(super) fn add(
