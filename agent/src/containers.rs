@@ -213,12 +213,9 @@ impl Agent {
     }
 
     pub(crate) fn measure_memory(&self, ids: &[ContainerId], context: &mut Context<'_, Self>) {
-        let measuring = self.ports.containerizer.usage(ids);
-        context.run_as("measure memory", measuring, |agent, usages, context| {
-            let usages = usages.inspect_err(|error| warn!("cannot measure memory: {error}"));
-            let used = usages.unwrap_or_default().into_iter();
-            let used = used.filter_map(|(id, it)| Some((id, it.mem_rss_bytes?)));
-            agent.input(Input::MemoryMeasured(used.collect()), context);
+        let measuring = self.ports.containerizer.held_memory(ids);
+        context.run_as("measure memory", measuring, |agent, held, context| {
+            agent.input(Input::MemoryMeasured(held), context);
         });
     }
 

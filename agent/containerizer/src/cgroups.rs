@@ -283,6 +283,13 @@ pub(crate) fn number(text: &str, name: &str) -> Option<u64> {
     value.trim().parse().ok()
 }
 
+/// Returns the bytes of private and shared memory from the lines of `memory.stat`. Shared memory includes files in `tmpfs`.
+pub(crate) fn held_bytes(line: impl Fn(&str) -> Option<u64>) -> Option<u64> {
+    let private = line("total_rss").or_else(|| line("anon"))?;
+    let shared = line("total_shmem").or_else(|| line("shmem"));
+    Some(private.saturating_add(shared.unwrap_or(0)))
+}
+
 /// Waits a limited time for a condition. Blocks.
 fn wait_until(mut is_true: impl FnMut() -> bool) {
     for _ in 0..MAX_POLLS {

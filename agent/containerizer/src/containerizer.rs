@@ -91,6 +91,12 @@ pub trait Containerizer: Send + Sync + fmt::Debug {
     /// Measures containers. Those that don't run are left out.
     fn usage(&self, containers: &[ContainerId]) -> Answer<Result<Usages, UsageError>>;
 
+    /// Returns the bytes of private and shared memory of containers, with their files in `tmpfs`. It costs much less than
+    /// [`usage`](Self::usage). Containers without a cgroup for memory are left out.
+    fn held_memory(&self, _containers: &[ContainerId]) -> Answer<BTreeMap<ContainerId, u64>> {
+        Box::pin(async { BTreeMap::new() })
+    }
+
     /// Measures the space that containers take on the file system of `work_dir`, by walking through their folders.
     /// Those that have ended are left out.
     fn footprints(&self, _containers: &[ContainerId], _work_dir: &Path) -> Answer<Footprints> {

@@ -24,6 +24,7 @@ use rustix::process::Signal;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
+use crate::cgroups::held_bytes;
 use crate::container::Kind;
 use crate::containerizer::{
     Answer, ContainerConfig, Containerizer, Counters, DestroyError, LaunchError, Launched,
@@ -481,6 +482,25 @@ impl Containerizer for DockerContainerizer {
                 }
             }
             Ok(usages)
+        })
+    }
+
+    fn held_memory(&self, containers: &[ContainerId]) -> Answer<BTreeMap<ContainerId, u64>> {
+        let measuring = self.mesos.held_memory(containers);
+        let ids = containers.iter().filter(|id| self.is_docker(id));
+        let ids: Vec<_> = ids.cloned().collect();
+        if ids.is_empty() {
+            return measuring;
+        }
+        let asking = timeout(USAGE_TIMEOUT, self.clone().measure(ids));
+        Box::pin(async {
+            let mut held = measuring.await;
+            for (id, stats) in asking.await.unwrap_or_default() {
+                let lines = stats.memory_stats.and_then(|it| it.stats);
+                let bytes = held_bytes(|name| lines.as_ref()?.get(name).copied());
+                held.extend(bytes.map(|it| (id, it)));
+            }
+            held
         })
     }
 

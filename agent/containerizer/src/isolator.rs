@@ -88,6 +88,11 @@ pub(crate) trait Isolator: Send + Sync + fmt::Debug {
         true
     }
 
+    /// Returns the bytes of a container's private and shared memory, if this isolator counts them.
+    fn held_memory(&self, _container: &Container) -> Option<u64> {
+        None
+    }
+
     /// Adds measurements of a container with these processes.
     fn usage(
         &self,

@@ -9,7 +9,7 @@ mod signal;
 mod update;
 mod watch;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::future::ready;
 use std::io::ErrorKind;
@@ -387,6 +387,18 @@ impl Containerizer for MesosContainerizer {
         let measuring = async move { shared.usages(&running) };
         let measuring = blocking::spawn_limited(&self.shared.measurements, measuring);
         Box::pin(async { measuring.await.unwrap_or(Err(UsageError::Stopping)) })
+    }
+
+    fn held_memory(&self, ids: &[ContainerId]) -> Answer<BTreeMap<ContainerId, u64>> {
+        let running: Vec<_> = ids.iter().filter_map(|id| self.running(id)).collect();
+        let shared = Arc::clone(&self.shared);
+        let measure = move |container: Arc<Container>| {
+            let mut isolators = shared.isolators.all();
+            let bytes = isolators.find_map(|it| it.held_memory(&container))?;
+            Some((container.id.clone(), bytes))
+        };
+        let reading = spawn_blocking(|| running.into_iter().filter_map(measure).collect());
+        Box::pin(async { reading.await.unwrap_or_default() })
     }
 
     fn footprints(&self, ids: &[ContainerId], work_dir: &Path) -> Answer<Footprints> {

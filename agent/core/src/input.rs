@@ -150,7 +150,7 @@ pub enum Input {
     VolumesErased(Result<(), String>),
     /// Result of [`Effect::CheckLoad`](crate::Effect::CheckLoad). `None` if the load can't be read.
     Load(Option<Load>),
-    /// Result of [`Effect::MeasureMemory`](crate::Effect::MeasureMemory): the bytes of each container, without cached files.
+    /// Result of [`Effect::MeasureMemory`](crate::Effect::MeasureMemory): the private and shared bytes of each container.
     MemoryMeasured(BTreeMap<ContainerId, u64>),
     /// The operator's request to kill all tasks and leave the cluster (`SIGUSR1`).
     Unregister,

@@ -82,6 +82,7 @@ pub(crate) fn revision(version: Version, spec: Spec) -> Arc<Revision> {
         config,
         spec,
         author: None,
+        has_bounded_limits: false,
     })
 }
 

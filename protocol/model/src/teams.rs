@@ -1,5 +1,6 @@
 //! The role and the user of a team, and the logins of tasks.
 
+use messages::v1::{Label, Labels};
 use sha2::{Digest as _, Sha256};
 
 use crate::acls::TEAM_PREFIX;
@@ -7,15 +8,32 @@ use crate::acls::TEAM_PREFIX;
 /// The label by which a task has a [`TaskLogin`]. Its value is that of [`login_label`].
 pub const LOGIN_LABEL: &str = "mesos.login";
 
-/// The label with the megabytes of a team's quota. The master gives it to the team's tasks that may exceed their request
-/// of memory, and agents hold the team's tasks together to that amount.
+/// The label with the megabytes of a team's quota, or `inf` if that bounds nothing. The master gives it to all of the
+/// team's tasks, so that agents know the latest quota.
 pub const MEMORY_QUOTA_LABEL: &str = "mesos.memory_quota";
+
+/// The label by which a framework asks the master to bound a task's limits by its team's quota. An agent gets it only with
+/// the tasks that it may kill for that quota.
+pub const BOUNDED_LABEL: &str = "mesos.bounded_limits";
 
 /// The Unix user of tasks outside of teams.
 pub const DEFAULT_USER: &str = "nobody";
 
 /// The start of the principals of tasks.
 const TASK_PREFIX: &str = "tasks/";
+
+/// Adds [`BOUNDED_LABEL`] to a task's labels.
+pub fn mark_bounded(labels: &mut Option<Labels>) {
+    labels.get_or_insert_default().labels.push(Label {
+        key: BOUNDED_LABEL.to_owned(),
+        value: None,
+    });
+}
+
+/// Returns whether a task's labels include [`BOUNDED_LABEL`].
+pub fn is_bounded(labels: Option<&Labels>) -> bool {
+    labels.is_some_and(|it| it.labels.iter().any(|label| label.key == BOUNDED_LABEL))
+}
 
 /// Returns the Unix user of a team's tasks.
 pub fn user(team: &str) -> String {

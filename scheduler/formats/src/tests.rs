@@ -95,6 +95,7 @@ fn first_workload(mut found: Definitions) -> Workload {
             config,
             spec,
             author: None,
+            has_bounded_limits: false,
         }),
     )
 }

@@ -14,7 +14,7 @@ use tokio::time::sleep;
 use super::IsolatorOptions;
 use super::memory_protection::MemoryProtection;
 use super::swap::Swap;
-use crate::cgroups::{Cgroups, Controller, Version, number};
+use crate::cgroups::{Cgroups, Controller, Version, held_bytes, number};
 use crate::container::Container;
 use crate::containerizer::{Answer, Limitation, LimitedResource};
 use crate::isolator::{Isolator, IsolatorError, IsolatorFuture, megabytes, write};
@@ -211,6 +211,13 @@ impl Isolator for Memory {
             && container.record.get().memory_limit.is_none()
     }
 
+    fn held_memory(&self, container: &Container) -> Option<u64> {
+        let stat = self
+            .cgroups
+            .read(Controller::Memory, &container.id, "memory.stat");
+        held_bytes(|name| number(&stat, name))
+    }
+
     fn usage(&self, container: &Container, _: &[&Entry], usage: &mut ResourceStatistics) {
         let id = &container.id;
         let stat = self.cgroups.read(Controller::Memory, id, "memory.stat");
@@ -332,6 +339,18 @@ fn listen(cgroups: &Cgroups, id: &ContainerId) -> io::Result<Arc<OwnedFd>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn held_memory_includes_shared_memory_and_no_cached_files() {
+        let version_1 = "rss 1\nshmem 2\ntotal_cache 4020\ntotal_rss 100\ntotal_shmem 20\n";
+        for stat in ["anon 100\nfile 4020\nshmem 20\n", version_1] {
+            let (folder, cgroups) = Cgroups::mock_v2("c", &["memory.stat"]);
+            write(&folder.path().join("c/memory.stat"), stat).unwrap();
+            let memory = Memory::with(false, Arc::new(cgroups));
+            let container = Container::in_folder("c", folder.path());
+            assert_eq!(memory.held_memory(&container), Some(120));
+        }
+    }
 
     #[tokio::test]
     async fn the_agent_ends_a_container_if_the_kernel_kills_only_one_process() {

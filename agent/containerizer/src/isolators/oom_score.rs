@@ -1,6 +1,6 @@
 //! The order in which the kernel kills when the machine runs out of memory, a part of `cgroups/mem`.
 
-use std::path::Path;
+use std::path::PathBuf;
 
 use model::ids::ContainerId;
 
@@ -17,7 +17,12 @@ pub(super) fn apply(cgroups: &Cgroups, id: &ContainerId, resources: &ContainerRe
     }
     let score = engine::limits::oom_score(request);
     for pid in cgroups.processes(id).unwrap_or_default() {
+        let folder = PathBuf::from(format!("/proc/{pid}"));
         // The process may have ended.
-        let _ = write(Path::new(&format!("/proc/{pid}/oom_score_adj")), score);
+        if let Err(error) = write(&folder.join("oom_score_adj"), score)
+            && folder.exists()
+        {
+            tracing::warn!(container = %id, %error, "cannot set the OOM score of a process");
+        }
     }
 }

@@ -88,7 +88,7 @@ impl Agent {
             executor.mark_launched(&queued);
             ready.push(queued.work);
         }
-        if executor.memory_quota().is_some() {
+        if executor.is_bounded() {
             self.watch_team_memory(turn);
         }
         let Some(framework) = self.framework(framework_id) else {

@@ -1,4 +1,4 @@
-//! Holds the tasks of a team together to its quota of memory, on this machine.
+//! Limits the total memory of a team's tasks on this machine to the team's quota.
 //!
 //! The kernel holds each task to the quota, since the master has lowered its limit. But several tasks can exceed their
 //! requests at once. So the agent measures them, and kills those that are furthest above their requests. All that it
@@ -28,7 +28,7 @@ struct Team<'a> {
     quota: f64,
 }
 
-/// Returns the megabytes of the quota that bounds a task, if one does.
+/// Returns the megabytes of the team's quota at a task's launch.
 fn memory_quota(task: &v1::Task) -> Option<f64> {
     let mut labels = task.labels.iter().flat_map(|it| &it.labels);
     let label = labels.find(|it| it.key == MEMORY_QUOTA_LABEL)?;
@@ -40,8 +40,14 @@ impl Executor {
         teams::of_role(self.owner("").role?)
     }
 
-    /// Returns the megabytes of the quota that bounds its tasks, if one does.
-    pub(crate) fn memory_quota(&self) -> Option<f64> {
+    /// Returns whether quota bounds the memory of its tasks.
+    pub(crate) fn is_bounded(&self) -> bool {
+        let mut tasks = self.launched.values();
+        tasks.any(|it| teams::is_bounded(it.labels.as_ref()))
+    }
+
+    /// Returns the megabytes of the team's quota at the launch of its tasks.
+    fn memory_quota(&self) -> Option<f64> {
         let quotas = self.launched.values().filter_map(|it| memory_quota(it));
         quotas.reduce(f64::max)
     }
@@ -51,6 +57,7 @@ impl Executor {
         let limit = termination.limited_resources.iter();
         let limit = limit.filter(|it| it.name == "mem").find_map(|it| it.scalar);
         if let (Some(team), Some(quota)) = (self.team(), self.memory_quota())
+            && self.is_bounded()
             && limit.is_some_and(|it| it.value >= quota)
             && let Some(message) = &mut termination.message
         {
@@ -119,7 +126,7 @@ impl Agent {
                 team.executors.push(executor);
             }
         }
-        teams.retain(|_, it| it.quota > 0.0);
+        teams.retain(|_, team| team.executors.iter().any(|it| it.is_bounded()));
         teams
     }
 }
@@ -131,11 +138,11 @@ impl Team<'_> {
         for executor in &self.executors {
             let own = used.get(&executor.container_id).copied().unwrap_or(0) as f64 / MEGABYTE;
             let request = executor.allocated.mem().to_f64();
-            if own > request && executor.memory_quota().is_some() {
+            if own > request && executor.is_bounded() {
                 above.push((own, request, &executor.container_id));
                 total += own;
             } else {
-                // The excess of a task that quota doesn't bound must not cost the others their lives.
+                // Count an unbounded task only up to its request, so that its excess kills no other task.
                 total += own.min(request);
             }
         }
@@ -165,16 +172,31 @@ mod tests {
     use crate::Input;
     use crate::testing::{World, command_task, framework_info, resources};
 
-    /// Runs a task that requests 64 MB, to which its executor adds 32.
+    /// Runs a task that is bounded if there is a `quota`.
     fn run(world: &mut World, id: &str, team: &str, quota: Option<u32>) -> ContainerId {
+        let text = quota.map(|it| it.to_string());
+        run_with(world, id, team, text.as_deref(), quota.is_some())
+    }
+
+    /// Runs a task that requests 64 MB, to which its executor adds 32.
+    fn run_with(
+        world: &mut World,
+        id: &str,
+        team: &str,
+        quota: Option<&str>,
+        is_bounded: bool,
+    ) -> ContainerId {
         let mut task = command_task(id, "true");
         allocate(&mut task.resources, &teams::role(team).parse().unwrap());
         task.labels = quota.map(|it| v1::Labels {
             labels: vec![v1::Label {
                 key: MEMORY_QUOTA_LABEL.to_owned(),
-                value: Some(it.to_string()),
+                value: Some(it.to_owned()),
             }],
         });
+        if is_bounded {
+            teams::mark_bounded(&mut task.labels);
+        }
         world.run(task);
         let container = world.launched(id);
         world.subscribe(id);
@@ -229,6 +251,18 @@ mod tests {
             status.message().contains("its quota is 500 MB"),
             "{status:?}"
         );
+    }
+
+    #[test]
+    fn a_task_without_limits_tells_of_a_raised_quota_and_is_never_killed() {
+        for (quota, kills) in [("200", true), ("800", false), ("inf", false)] {
+            let mut world = World::registered();
+            let database = run(&mut world, "database", "shop", Some(200));
+            let batch = run_with(&mut world, "batch", "shop", Some(quota), false);
+            measure(&mut world, &[(&database, 150), (&batch, 900)]);
+            let killed = [&database, &batch].map(|it| world.destroyed(it));
+            assert_eq!(killed, [kills, false], "{quota}");
+        }
     }
 
     #[test]

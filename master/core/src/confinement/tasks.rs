@@ -124,7 +124,8 @@ impl Confinement<'_> {
         };
         // Only the right of the whole team counts, so a member of two teams can't use one team's right in the other.
         let any_member = teams::role(team) + "/%";
-        let allowed = acls.authorize(Some(&any_member), Action::UseLimits, Some(team));
+        let allowed = acls.authorize(Some(&any_member), acls.limits_action(), Some(team));
+        let allowed = allowed.map_err(|error| error.for_want_of(Action::UseLimits));
         allowed.map_err(|error| format!("limits above its requests{}", error.advice()))
     }
 }

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use messages::protocol::{AgentToMaster, MasterToAgent};
 use messages::v1::task_status::Reason;
 use messages::v1::{self, TaskState};
-use model::teams::{MEMORY_QUOTA_LABEL, login_label};
+use model::teams::{BOUNDED_LABEL, MEMORY_QUOTA_LABEL, login_label};
 use model::{AgentId, FrameworkId, Role, TaskId};
 use serde_json::{Value, json};
 
@@ -336,7 +336,7 @@ fn her_tasks_get_no_more_than_her_services() {
 
 #[test]
 fn a_quota_bounds_the_limits_of_a_team_without_the_right_to_them() {
-    let sent = |principal, team: &str, has_quota: bool, executor| {
+    let sent = |(principal, key), team: &str, has_quota: bool, executor| {
         let (mut world, agent) = start();
         let members = json!({"values": [format!("teams/{team}/%")]});
         let rules =
@@ -361,7 +361,7 @@ fn a_quota_bounds_the_limits_of_a_team_without_the_right_to_them() {
         );
         let limits = json!({"limits": {"cpus": {"value": 2}, "mem": {"value": 4096}},
             "container": {"type": "MESOS", "linux_info": {"share_cgroups": false}}});
-        let mut task = changed(limits, label(MEMORY_QUOTA_LABEL, "9999"));
+        let mut task = changed(limits, label(key, "9999"));
         if Option::is_none(&executor) {
             task["container"] = Value::Null;
         }
@@ -369,17 +369,21 @@ fn a_quota_bounds_the_limits_of_a_team_without_the_right_to_them() {
         let task = attempt.sent.expect(&attempt.refusal);
         let labels = task.labels.iter().flat_map(|it| &it.labels);
         let labels: String = labels.map(v1::Label::value).collect();
-        (task.limits["cpus"].value, task.limits["mem"].value, labels)
+        let limits = ["cpus", "mem"].map(|it| task.limits[it].value);
+        (limits, labels, teams::is_bounded(task.labels.as_ref()))
     };
-    for principal in ["eve", "scheduler"] {
+    let as_written = |quota: &str| ([2.0, 4096.0], quota.to_owned(), false);
+    for sender in [("eve", MEMORY_QUOTA_LABEL), ("scheduler", BOUNDED_LABEL)] {
         for executor in [None, Some(json!({}))] {
-            let bounded = (2.0, 512.0, "512".to_owned());
-            assert_eq!(sent(principal, "shop", true, executor), bounded);
+            let bounded = ([2.0, 512.0], "512".to_owned(), true);
+            assert_eq!(sent(sender, "shop", true, executor), bounded);
         }
-        let as_written = (2.0, 4096.0, String::new());
-        assert_eq!(sent(principal, "shop", false, None), as_written);
-        assert_eq!(sent(principal, "blog", true, None), as_written);
+        assert_eq!(sent(sender, "shop", false, None), as_written("inf"));
+        assert_eq!(sent(sender, "blog", true, None), as_written("inf"));
     }
+    // The scheduler doesn't ask for the bound if release 1.12 has stored the limits.
+    let unmarked = ("scheduler", MEMORY_QUOTA_LABEL);
+    assert_eq!(sent(unmarked, "shop", true, None), as_written("512"));
 }
 
 #[test]

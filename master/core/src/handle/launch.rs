@@ -96,7 +96,7 @@ impl Master {
         checks::fragments(&available).map_err(|error| error.to_string())?;
         launch.check(task).map_err(|error| error.to_string())?;
         copies.take(0)?;
-        self.bound_limits(task, role);
+        self.bound_limits(task, framework_id, role);
         let resources = Resources::from_proto_lossy(&task.resources);
         let is_new = task
             .executor

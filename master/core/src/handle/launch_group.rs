@@ -107,7 +107,7 @@ impl Master {
             .check_group(&group, &executor)
             .map_err(|error| error.to_string())?;
         for task in &mut group.tasks {
-            self.bound_limits(task, role);
+            self.bound_limits(task, framework_id, role);
         }
         let is_new = executor_is_new(framework, agent_id, &executor);
         let old_form = !agent.reads_reservations();

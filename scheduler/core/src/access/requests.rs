@@ -114,6 +114,7 @@ impl Rights {
             self.in_team_of(name).exceed_quota(
                 name,
                 "its volumes from before its team, which the quota doesn't count",
+                Some(". Let an administrator deploy it"),
             )?;
         }
         match change {
@@ -229,38 +230,38 @@ impl Rights {
     /// Checks the use of more than a task's requests, which are all that quota counts. The limits of a team need no right:
     /// without one, the master holds them to the team's quota.
     fn keep_to_quota(&self, name: &Name, task: &Task, facts: Facts<'_>) -> Result<(), Refusal> {
-        let exceeds = |task: &Task| {
-            let requests = [("cpus", task.resources.cpus), ("mem", task.resources.mem)];
-            let is_above = |(name, request)| {
-                task.limits
-                    .get(name)
-                    .is_some_and(|it| it.is_none_or(|it| it > request))
-            };
-            requests.into_iter().any(is_above)
-        };
-        let mut tasks = task.containers().iter().map(|it| &it.task).chain([task]);
         let role = facts.settings.role_of(facts.store, name);
         let is_bounded =
             teams::of_role(role.as_str()).is_some_and(|it| self.acls.bounds_limits(it));
-        if tasks.any(exceeds) && !is_bounded {
-            self.exceed_quota(name, "limits above its requests")
+        let old = facts.store.workloads.get(name);
+        if task.may_exceed_requests() && !is_bounded {
+            self.exceed_quota(name, "limits above its requests", None)
+        } else if old.is_some_and(|it| it.has_unbounded_limits(task)) && task.may_exceed_requests()
+        {
+            self.exceed_quota(
+                name,
+                "its limits from release 1.12, which the quota doesn't bound",
+                Some(". Change its 'limits', or let an administrator deploy it"),
+            )
         } else if facts.settings.group_user(name).is_some()
             && task.total_resources().mem < MIN_MEGABYTES
         {
             self.exceed_quota(
                 name,
                 "a 'mem' below the 32 MB that an agent gives it anyway",
+                Some(". Request at least 32 MB"),
             )
         } else {
             Ok(())
         }
     }
 
-    fn exceed_quota(&self, name: &Name, cause: &str) -> Result<(), Refusal> {
+    /// Checks the right to limits. A `remedy` replaces the advice to grant it, which would lift the bound of the whole team.
+    fn exceed_quota(&self, name: &Name, cause: &str, remedy: Option<&str>) -> Result<(), Refusal> {
         let action = self.acls.limits_action();
         self.allow(action, name.top_group()).map_err(|error| {
             let error = error.for_want_of(Action::UseLimits);
-            let advice = error.advice();
+            let advice = remedy.map_or_else(|| error.advice(), str::to_owned);
             Refusal::Forbidden(format!("{error}, which '{name}' needs for {cause}{advice}"))
         })
     }

@@ -144,6 +144,10 @@ impl TaskParts<'_> {
             .then(|| with_addresses(task, &variables));
         let task = expanded.as_ref().unwrap_or(task);
         let environment = self.environment(task, id, variables);
+        let mut labels = labels(&task.labels);
+        if self.revision.has_bounded_limits {
+            model::teams::mark_bounded(&mut labels);
+        }
         TaskInfo {
             task_id: id.to_proto(),
             agent_id: self.instance.agent.id.to_proto(),
@@ -151,7 +155,7 @@ impl TaskParts<'_> {
             kill_policy: task.kill_grace.map(|grace| v1::KillPolicy {
                 grace_period: Some(duration(grace)),
             }),
-            labels: labels(&task.labels),
+            labels,
             limits: task.limits.iter().map(limit).collect(),
             ..TaskInfo::default()
         }

@@ -303,6 +303,27 @@ pub enum Operator {
 }
 
 impl Task {
+    /// Iterates over itself and the containers of its pod.
+    fn with_containers(&self) -> impl Iterator<Item = &Self> {
+        self.containers().iter().map(|it| &it.task).chain([self])
+    }
+
+    /// Returns whether it or one of its containers has a limit above the request.
+    pub(crate) fn may_exceed_requests(&self) -> bool {
+        self.with_containers().any(|task| {
+            let requests = [("cpus", task.resources.cpus), ("mem", task.resources.mem)];
+            requests.into_iter().any(|(name, request)| {
+                let limit = task.limits.get(name);
+                limit.is_some_and(|it| it.is_none_or(|it| it > request))
+            })
+        })
+    }
+
+    pub(crate) fn has_same_limits(&self, other: &Self) -> bool {
+        let [own, others] = [self, other].map(|it| it.with_containers().map(|it| &it.limits));
+        own.eq(others)
+    }
+
     /// Returns the image, if the task has one.
     pub fn image(&self) -> Option<&str> {
         self.container.as_ref()?.image.as_deref()

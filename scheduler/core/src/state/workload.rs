@@ -14,7 +14,7 @@ use super::{
     DeploymentId, FinishedInstance, FormerPort, Gates, Instance, Outcome, Phase, PortFault, Runs,
 };
 use crate::plan::STABLE_UPTIME;
-use crate::spec::{Count, Service, Spec};
+use crate::spec::{Count, Service, Spec, Task};
 use crate::{InstanceId, Name, Timestamp, Version, VolumeId};
 
 /// Number of consecutive early ends that make a crash loop.
@@ -160,6 +160,10 @@ pub struct Revision {
     /// The user who has asked for it, if that is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub author: Option<String>,
+    /// Whether a team's quota bounds its limits above the requests. It doesn't bound those that release 1.12 has stored,
+    /// which only a right allowed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_bounded_limits: bool,
 }
 
 impl Revision {
@@ -167,6 +171,7 @@ impl Revision {
         Self {
             version,
             config,
+            has_bounded_limits: spec.task.may_exceed_requests(),
             spec,
             author: None,
         }
@@ -304,6 +309,14 @@ pub struct Counts {
 }
 
 impl Workload {
+    /// Returns whether `task` has the limits of a version that quota doesn't bound. Later versions keep them unbounded.
+    pub(crate) fn has_unbounded_limits(&self, task: &Task) -> bool {
+        self.revisions.values().any(|it| {
+            let old = &it.spec.task;
+            !it.has_bounded_limits && old.may_exceed_requests() && old.has_same_limits(task)
+        })
+    }
+
     /// Creates a workload with its first version.
     pub fn new(name: Name, current: Arc<Revision>) -> Self {
         Self {

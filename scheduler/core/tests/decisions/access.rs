@@ -392,14 +392,13 @@ fn limits_need_a_rule_in_a_group_with_its_own_role() {
         assert_forbidden(&mut cluster, limited(limit), "use_limits");
     }
     let tiny = deploy(put("shop/web", web(|it| it.resources.mem = 1.0)));
-    assert_forbidden(&mut cluster, tiny, "below the 32 MB");
+    assert_forbidden(&mut cluster, tiny, "anyway. Request at least 32 MB");
 }
 
-#[test]
-fn a_team_needs_no_rule_for_limits_that_its_quota_bounds() {
-    let mut cluster = Cluster::new(1);
+/// Returns the rights that `mesos teams` gives a member of `shop`.
+fn member() -> Rights {
     let rule = |key: &str| json!([{"principals": {"values": ["teams/shop/%"]}, key: {"values": ["shop"]}}]);
-    let member = Rights {
+    Rights {
         principal: Some("teams/shop/ann".to_owned()),
         ..rights(json!({
             "permissive": false,
@@ -407,7 +406,12 @@ fn a_team_needs_no_rule_for_limits_that_its_quota_bounds() {
             "change_groups": rule("groups"),
             "deploy_as_users": rule("users"),
         }))
-    };
+    }
+}
+
+#[test]
+fn a_team_needs_no_rule_for_limits_that_its_quota_bounds() {
+    let mut cluster = Cluster::new(1);
     let spec = web(|it| _ = it.limits.insert("mem".into(), None));
     // The master bounds only the tasks in the team's own role.
     for (role, is_allowed) in [("apps", false), ("teams/shop", true)] {
@@ -416,11 +420,53 @@ fn a_team_needs_no_rule_for_limits_that_its_quota_bounds() {
             users: [("shop".to_owned(), "shop".to_owned())].into(),
         }));
         let request = deploy(put("shop/web", spec.clone()));
-        let answer = ask(&mut cluster, member.clone(), request);
+        let answer = ask(&mut cluster, member(), request);
         assert_eq!(answer.is_ok(), is_allowed, "{answer:?}");
     }
     let limits = &cluster.workload("shop/web").spec().task.limits;
     assert_eq!(*limits, spec.task.limits);
+}
+
+/// Returns whether the scheduler asks the master to bound the next task of `shop/web`, after a change by an administrator.
+fn is_bounded_after(cluster: &mut Cluster, change: Change) -> bool {
+    cluster.launched.clear();
+    cluster.start(change);
+    cluster.pass(30);
+    model::teams::is_bounded(cluster.launched.last().unwrap().labels.as_ref())
+}
+
+#[test]
+fn limits_of_release_1_12_stay_unbounded_and_need_a_right_until_they_change() {
+    let cluster = &mut Cluster::new(1);
+    let limited = |megabytes, version: &str| {
+        let spec = web(|it| {
+            it.limits.insert("mem".into(), Some(megabytes));
+            it.labels.insert("version".into(), version.into());
+        });
+        put("shop/web", spec)
+    };
+    assert!(is_bounded_after(cluster, limited(16_384.0, "1")));
+    for record in cluster.records.values_mut() {
+        let text = String::from_utf8(record.clone()).unwrap();
+        *record = text.replace(r#","has_bounded_limits":true"#, "").into();
+    }
+    cluster.restart_after(std::time::Duration::ZERO);
+    cluster.pass(30);
+    assert!(!is_bounded_after(
+        cluster,
+        Change::Restart(name("shop/web"))
+    ));
+    assert!(!is_bounded_after(cluster, limited(16_384.0, "2")));
+    assert!(is_bounded_after(cluster, limited(8192.0, "3")));
+
+    cluster.feed(Input::Groups(Groups {
+        roles: [("shop".to_owned(), "teams/shop".parse().unwrap())].into(),
+        users: [("shop".to_owned(), "shop".to_owned())].into(),
+    }));
+    let answer = ask(cluster, member(), deploy(limited(16_384.0, "4")));
+    let text = answer.unwrap_err().to_string();
+    assert!(text.contains("Change its 'limits'"), "{text}");
+    ask(cluster, member(), deploy(limited(16_000.0, "4"))).unwrap();
 }
 
 #[test]

@@ -32,6 +32,7 @@ fn stored(definition: &Definition) -> Workload {
         config: Timestamp(1),
         spec: definition.spec.clone(),
         author: None,
+        has_bounded_limits: false,
     };
     Workload::new(definition.name.clone(), Arc::new(revision))
 }

@@ -19,7 +19,7 @@ pub const MAX_REVISIONS: usize = 50;
 pub(crate) fn apply(store: &mut Store, mut edits: Edits, turn: &mut Turn<'_, '_>) {
     store.begin_version(edits.version, edits.groups);
     for (name, mut revision) in edits.renewed {
-        revision.author.clone_from(&turn.author);
+        complete(&mut revision, store, &name, turn);
         if let Some(workload) = store.edit(&name) {
             renew_serving(workload, revision);
         }
@@ -30,7 +30,7 @@ pub(crate) fn apply(store: &mut Store, mut edits: Edits, turn: &mut Turn<'_, '_>
             remove(store, &name, edits.wiped.contains(&name), turn);
             continue;
         };
-        revision.author.clone_from(&turn.author);
+        complete(&mut revision, store, &name, turn);
         let (revision, gates) = (Arc::new(revision), edits.gates.remove(&name));
         let runs = revision.spec.runs_on_deploy() && !edits.rolled_back.contains(&name);
         if (store.workload(&name)).is_some_and(|old| ends_runs(old, &revision, runs)) {
@@ -43,6 +43,14 @@ pub(crate) fn apply(store: &mut Store, mut edits: Edits, turn: &mut Turn<'_, '_>
     for name in names {
         rollouts::start_unless_waiting(store, &name, turn.now);
     }
+}
+
+/// Gives a new version its author, and keeps limits unbounded that have been so.
+fn complete(revision: &mut Revision, state: &State, name: &Name, turn: &Turn<'_, '_>) {
+    revision.author.clone_from(&turn.author);
+    let old = state.workloads.get(name);
+    revision.has_bounded_limits &=
+        !old.is_some_and(|it| it.has_unbounded_limits(&revision.spec.task));
 }
 
 /// Returns whether to kill a job's active runs: its definition has changed, or its deployment is rolled back.

@@ -122,12 +122,16 @@ fn ports_answer_where_they_should(server: &Machine, stranger: &Machine) {
 
 fn the_quota_bounds_memory(server: &Machine) {
     // `dd` holds its block until somebody reads it.
-    let deploy = |kind: &str, name: &str, megabytes: u32| {
+    let private = |megabytes: u32| {
+        format!("bs={megabytes}M count=1 | (head -c1 > /dev/null; touch /full; sleep 1000)")
+    };
+    let deploy = |kind: &str, name: &str, output: &str| {
         server.run(&as_ann(&format!(
             "mesos deploy - <<'END'
 {kind}: shop/{name}
 image: busybox
-command: /bin/busybox dd if=/dev/zero bs={megabytes}M count=1 | (head -c1 > /dev/null; touch /full; sleep 1000)
+command: /bin/busybox dd if=/dev/zero {output}
+shm_size: 256
 limits: {{cpus: unlimited, mem: unlimited}}
 {}
 END",
@@ -138,22 +142,23 @@ END",
         let status = format!("mesos status shop/{name} | grep \"{words}\"");
         server.wait_until(&as_ann(&status));
     };
-    deploy("job", "alone", 400);
+    deploy("job", "alone", &private(400));
     await_failure("alone", "quota .*is 256 MB");
 
-    deploy("service", "modest", 100);
+    deploy("service", "modest", &private(100));
     server.wait_until(&as_ann("mesos exec shop/modest -- test -e /full"));
     let holder = server.run("pgrep -f '^/bin/busybox dd .*100M'");
     let score = server.run(&format!("cat /proc/{holder}/oom_score_adj"));
     assert!(score.parse::<u32>().unwrap() > 900, "{score}");
     server.run("systemctl restart mesos-agent");
     await_agent(server, 1);
-    deploy("job", "together", 200);
+    let shared = "of=/dev/shm/file bs=1M count=200; sleep 1000";
+    deploy("job", "together", shared);
     await_failure("together", "on this machine, and its quota is 256 MB");
     assert_eq!(server.run("pgrep -f '^/bin/busybox dd .*100M'"), holder);
 
     server.run("mesos teams add shop --quota='cpus:1;mem:1024'");
-    deploy("service", "large", 400);
+    deploy("service", "large", &private(400));
     server.wait_until(&as_ann("mesos exec shop/large -- test -e /full"));
     assert_eq!(server.run("pgrep -f '^/bin/busybox dd .*100M'"), holder);
 }

@@ -125,7 +125,6 @@ fn follow_the_remedies(office: &Office) {
         "ports: [{publish: 80}]",
         "ports: [{publish: 443}]",
         "volumes: [{path: data, host: /srv/shop}]",
-        "mem: 1",
         "uses: [/blog/db]",
     ];
     for keys in granted {
@@ -137,7 +136,7 @@ fn follow_the_remedies(office: &Office) {
         laptop.wait_until(&attempt("shop/new", keys));
     }
     // Ann is in both teams, and can't lend one the rights of the other.
-    for keys in &granted[..4] {
+    for keys in &granted[..3] {
         assert_refused(laptop, &attempt("blog/new", keys), "mesos teams allow blog");
     }
     assert_refused(
@@ -146,6 +145,7 @@ fn follow_the_remedies(office: &Office) {
         "publish_ports 22",
     );
     let wide = [
+        "mem: 1",
         "user: root",
         "user: team-blog",
         "user: mesos-proxy",
