@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,12 +25,12 @@ use super::{log, tcp, udp};
 const MAX_CONNECTIONS: u32 = 4096;
 
 /// Maximum number of UDP flows. Each has a socket.
-const MAX_FLOWS: usize = 4096;
+pub(super) const MAX_FLOWS: usize = 4096;
 
 /// Maximum number of connections or flows of one port, so that one service can't shut the others out.
 pub(super) const MAX_PORT_CLIENTS: usize = 3072;
 
-/// Delay before the next attempt to listen on a taken port.
+/// Delay between two attempts to listen on taken ports and on new addresses.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Time after which the machine's addresses are read again, while a UDP port is published.
@@ -61,6 +61,8 @@ pub(super) struct Shared {
     pub(super) connections: Arc<Semaphore>,
     /// The permits for [`MAX_FLOWS`].
     pub(super) flows: Arc<Semaphore>,
+    /// The routes of the UDP ports.
+    udp_routes: RefCell<Vec<Weak<Route>>>,
     /// The datagram that is being forwarded.
     pub(super) datagram: RefCell<Vec<u8>>,
     pub(super) counters: Counters,
@@ -71,7 +73,7 @@ struct Port {
     route: Rc<Route>,
     /// The task that serves each address.
     listeners: BTreeMap<IpAddr, JoinHandle<()>>,
-    /// The reason why it can't be opened on the next address.
+    /// The first reason why it can't be opened on an address.
     failure: Option<String>,
 }
 
@@ -98,6 +100,7 @@ impl Ports {
             shared: Rc::new(Shared {
                 connections: Arc::new(Semaphore::new(MAX_CONNECTIONS as usize)),
                 flows: Arc::new(Semaphore::new(MAX_FLOWS)),
+                udp_routes: RefCell::default(),
                 datagram: RefCell::new(vec![0; udp::MAX_DATAGRAM_BYTES]),
                 counters: Counters::default(),
                 started: Instant::now(),
@@ -113,10 +116,13 @@ impl Ports {
             addresses.retain(|it| is_for_machine(it, &self.machine));
             let addresses: Vec<Address> = addresses.into_iter().map(Into::into).collect();
             let port = ports.entry(id).or_insert_with(|| Port::new(&self.shared));
-            port.route.flows.keep_those_to(&addresses);
+            port.route.flows.retain_instances(&addresses);
             port.route.balancer.borrow_mut().replace(addresses);
             self.listen(id, port);
         }
+        let udp = ports.iter().filter(|it| it.0.protocol == Protocol::Udp);
+        let routes = udp.map(|it| Rc::downgrade(&it.1.route));
+        self.shared.udp_routes.replace(routes.collect());
     }
 
     /// Returns the addresses on which a port should be open.
@@ -129,8 +135,7 @@ impl Ports {
         if id.protocol == Protocol::Tcp || !self.ip.is_unspecified() {
             return [self.ip].into_iter().chain(self.bridge.get()).collect();
         }
-        // A socket for each address sends replies from the one that the client has used. A single one would leave
-        // that to the routes, and clients drop replies from another address.
+        // Bind each address separately. A wildcard socket may reply from another address, and clients drop such replies.
         let mut known = self.interfaces.borrow_mut();
         known.take_if(|(_, read)| read.elapsed() >= ADDRESS_INTERVAL);
         let read = || (machine_addresses(self.ip.is_ipv6()), Instant::now());
@@ -140,27 +145,34 @@ impl Ports {
     /// Opens a port on the addresses that it still lacks, and closes it on others.
     fn listen(&self, id: PublishedPort, port: &mut Port) {
         let wanted = self.addresses(id, &port.route);
-        let was_open = !port.listeners.is_empty();
+        let (was_open, is_udp) = (!port.listeners.is_empty(), id.protocol == Protocol::Udp);
         for (ip, task) in port.listeners.extract_if(.., |ip, _| !wanted.contains(ip)) {
             task.abort();
             port.route.flows.end_those_at(ip);
         }
-        let result = wanted.into_iter().try_for_each(|ip| {
-            if let Entry::Vacant(entry) = port.listeners.entry(ip) {
-                entry.insert(match id.protocol {
-                    Protocol::Tcp => tcp::listen(&port.route, (ip, id.number).into())?,
-                    Protocol::Udp => match udp::listen(&port.route, (ip, id.number).into()) {
-                        // The address has just been removed, or IPv6 has not confirmed it yet.
-                        Err(error) if error.kind() == io::ErrorKind::AddrNotAvailable => {
-                            return Ok(());
-                        }
-                        opened => opened?,
-                    },
-                });
+        let mut first_error = None;
+        for ip in wanted {
+            let Entry::Vacant(entry) = port.listeners.entry(ip) else {
+                continue;
+            };
+            let opened = match id.protocol {
+                Protocol::Tcp => tcp::listen(&port.route, (ip, id.number).into()),
+                Protocol::Udp => udp::listen(&port.route, (ip, id.number).into()),
+            };
+            match opened {
+                Ok(task) => _ = entry.insert(task),
+                // The address has just been removed, or IPv6 has not confirmed it yet.
+                Err(error) if is_udp && error.kind() == io::ErrorKind::AddrNotAvailable => {}
+                Err(error) => first_error = first_error.or(Some(error)),
             }
-            io::Result::Ok(())
-        });
-        let failure = result.err().map(|error| match error.kind() {
+        }
+        // The kernel may have given this number to a flow. The next attempt then succeeds.
+        if is_udp && first_error.is_some() {
+            for route in self.shared.udp_routes() {
+                route.flows.free_number(id.number);
+            }
+        }
+        let failure = first_error.map(|error| match error.kind() {
             io::ErrorKind::AddrInUse => "another program listens on it".to_owned(),
             io::ErrorKind::PermissionDenied => "only root may listen on it".to_owned(),
             _ => error.to_string(),
@@ -244,14 +256,10 @@ impl Ports {
     pub(super) fn report(&self) -> Report {
         let ports = self.ports.borrow();
         let failures = ports.iter().map(|(at, it)| (*at, it.failure.clone()));
-        let is_full = |(id, it): &(&PublishedPort, &Port)| match id.protocol {
-            Protocol::Tcp => {
-                let limits = [&it.route.clients, &self.shared.connections];
-                limits.iter().any(|it| it.available_permits() == 0)
-            }
-            Protocol::Udp => {
-                self.shared.flows.available_permits() == 0 && it.route.flows.is_empty()
-            }
+        // A UDP port is never full, since a new flow replaces another.
+        let is_full = |(id, it): &(&PublishedPort, &Port)| {
+            let limits = [&it.route.clients, &self.shared.connections];
+            id.protocol == Protocol::Tcp && limits.iter().any(|it| it.available_permits() == 0)
         };
         let failing = ports
             .iter()
@@ -308,6 +316,15 @@ impl Ports {
     }
 }
 
+// === impl Shared ===
+
+impl Shared {
+    pub(super) fn udp_routes(&self) -> Vec<Rc<Route>> {
+        let routes = self.udp_routes.borrow();
+        routes.iter().filter_map(Weak::upgrade).collect()
+    }
+}
+
 // === impl Port ===
 
 impl Port {
@@ -328,6 +345,6 @@ impl Port {
 impl Drop for Port {
     fn drop(&mut self) {
         self.listeners.values().for_each(JoinHandle::abort);
-        self.route.flows.keep_those_to(&[]);
+        self.route.flows.retain_instances(&[]);
     }
 }

@@ -6,7 +6,7 @@ use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::task::yield_now;
 use tokio::time;
 
-use super::ports::{MAX_PORT_CLIENTS, Ports};
+use super::ports::{MAX_FLOWS, MAX_PORT_CLIENTS, Ports};
 use super::udp::IDLE_TIMEOUT;
 
 /// A proxy on 127.0.0.1 with one UDP port.
@@ -111,7 +111,7 @@ fn a_flow_ends_when_it_is_refused_or_idle() {
 }
 
 #[test]
-fn at_the_limit_a_new_client_takes_the_place_of_the_idlest() {
+fn at_the_limit_a_new_client_takes_the_place_of_an_idle_one() {
     runtime::open_files::raise_limit();
     runtime::run(async {
         let instance = socket().await;
@@ -129,6 +129,59 @@ fn at_the_limit_a_new_client_takes_the_place_of_the_idlest() {
         proxy
             .await_metric(&format!("udp_flows {MAX_PORT_CLIENTS}"))
             .await;
+    });
+}
+
+/// Publishes these UDP ports, which all lead to one instance.
+fn publish(ports: &Ports, published: &[SocketAddr], instance: &UdpSocket) {
+    let entry = |it: &SocketAddr| {
+        let port = format!("{}/udp", it.port()).parse().unwrap();
+        (port, vec![address(instance).to_string()])
+    };
+    ports.replace(published.iter().map(entry).collect());
+}
+
+#[test]
+fn busy_ports_make_room_for_a_quiet_one() {
+    runtime::open_files::raise_limit();
+    runtime::run(async {
+        let (ports, instance) = (Ports::new("127.0.0.1".to_owned()), socket().await);
+        let published = [socket().await, socket().await, socket().await].map(|it| address(&it));
+        publish(&ports, &published, &instance);
+        let counts = [MAX_PORT_CLIENTS, MAX_FLOWS - MAX_PORT_CLIENTS, 2];
+        let mut quiet = Vec::new();
+        for (port, count) in published.into_iter().zip(counts) {
+            for number in 1..=count as u32 {
+                let ip = Ipv4Addr::from_bits(0x7f01_0000 + number);
+                let client = UdpSocket::bind((ip, 0)).await.unwrap();
+                client.connect(port).await.unwrap();
+                let flow = exchange(&client, &instance, b"a").await;
+                quiet.extend((count == 2).then_some((client, flow)));
+            }
+        }
+        for (client, flow) in quiet {
+            assert_eq!(exchange(&client, &instance, b"b").await, flow);
+        }
+        assert!(ports.metrics().contains("udp_flows_evicted_total 2\n"));
+    });
+}
+
+#[test]
+fn a_flow_gives_up_the_number_of_a_new_port() {
+    runtime::run(async {
+        let instance = socket().await;
+        let proxy = Proxy::start(&[address(&instance)]).await;
+        let flow = exchange(&proxy.client().await, &instance, b"a").await;
+        let publish = || publish(&proxy.ports, &[proxy.address, flow], &instance);
+        publish();
+        assert!(proxy.ports.metrics().contains("udp_flows 0\n"));
+        while !proxy.ports.metrics().contains("ports_taken 0\n") {
+            yield_now().await;
+            publish();
+        }
+        let client = socket().await;
+        client.connect(flow).await.unwrap();
+        exchange(&client, &instance, b"b").await;
     });
 }
 

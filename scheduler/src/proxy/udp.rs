@@ -8,6 +8,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::ops::Bound;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,9 +34,16 @@ pub(super) const IDLE_TIMEOUT: Duration = Duration::from_secs(90);
 /// Time to resolve an agent's name, if a list has one in place of its address. The port waits meanwhile.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// Number of flows of which the idlest makes room for a new one.
+const EVICTION_SAMPLE: usize = 16;
+
 /// The flows of one port.
 #[derive(Default)]
-pub(super) struct Flows(RefCell<BTreeMap<FlowKey, OpenFlow>>);
+pub(super) struct Flows {
+    open: RefCell<BTreeMap<FlowKey, OpenFlow>>,
+    /// The last flow of the previous sample. The next sample begins behind it.
+    sampled: Cell<Option<FlowKey>>,
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct FlowKey {
@@ -55,6 +63,8 @@ struct Flow {
     key: FlowKey,
     instance: Address,
     socket: UdpSocket,
+    /// The port that the kernel has chosen for `socket`.
+    number: u16,
     last_used: Cell<Instant>,
 }
 
@@ -86,13 +96,9 @@ async fn connect(instance: &Address) -> io::Result<UdpSocket> {
 // === impl Flows ===
 
 impl Flows {
-    pub(super) fn is_empty(&self) -> bool {
-        self.0.borrow().is_empty()
-    }
-
-    /// Ends the flows to all other instances.
-    pub(super) fn keep_those_to(&self, instances: &[Address]) {
-        let mut flows = self.0.borrow_mut();
+    /// Ends the flows whose instance is not in `instances`.
+    pub(super) fn retain_instances(&self, instances: &[Address]) {
+        let mut flows = self.open.borrow_mut();
         if !flows.is_empty() {
             let listed: BTreeSet<_> = instances.iter().collect();
             flows.retain(|_, it| listed.contains(&it.flow.instance));
@@ -101,21 +107,33 @@ impl Flows {
 
     /// Ends the flows at an address of this machine, which would keep its socket open.
     pub(super) fn end_those_at(&self, local: IpAddr) {
-        self.0.borrow_mut().retain(|key, _| key.local != local);
+        self.open.borrow_mut().retain(|key, _| key.local != local);
+    }
+
+    /// Ends the flow whose own socket has this port.
+    pub(super) fn free_number(&self, number: u16) {
+        self.open
+            .borrow_mut()
+            .retain(|_, it| it.flow.number != number);
     }
 
     fn get(&self, key: FlowKey) -> Option<Rc<Flow>> {
-        Some(Rc::clone(&self.0.borrow().get(&key)?.flow))
+        Some(Rc::clone(&self.open.borrow().get(&key)?.flow))
     }
 
     fn end(&self, key: FlowKey) {
-        self.0.borrow_mut().remove(&key);
+        self.open.borrow_mut().remove(&key);
     }
 
-    fn longest_idle(&self) -> Option<FlowKey> {
-        let flows = self.0.borrow();
-        let idlest = flows.values().min_by_key(|it| it.flow.last_used.get());
-        idlest.map(|it| it.flow.key)
+    /// Ends the idlest of the next few flows. A search of all would slow each datagram of a flood.
+    fn evict(&self) -> Option<()> {
+        let mut flows = self.open.borrow_mut();
+        let start = self.sampled.get().map_or(Bound::Unbounded, Bound::Excluded);
+        let next = flows.range((start, Bound::Unbounded)).chain(flows.iter());
+        let sample = next.take(EVICTION_SAMPLE);
+        self.sampled.set(sample.clone().last().map(|it| *it.0));
+        let idlest = *sample.min_by_key(|it| it.1.flow.last_used.get())?.0;
+        flows.remove(&idlest).map(drop)
     }
 }
 
@@ -183,6 +201,7 @@ impl Route {
         let flow = Rc::new(Flow {
             key,
             instance,
+            number: socket.local_addr().ok()?.port(),
             socket,
             last_used: Cell::new(Instant::now()),
         });
@@ -192,20 +211,26 @@ impl Route {
             replies: spawn_local(replies),
             _permits: permits,
         };
-        self.flows.0.borrow_mut().insert(key, open);
+        self.flows.open.borrow_mut().insert(key, open);
         self.shared.counters.flows.increment();
         Some(flow)
     }
 
-    /// Returns the permits for a new flow. At a limit, it takes those of this port's idlest flow: clients of DNS use a
-    /// new port for each query, and would otherwise fill the table.
+    /// Returns the permits for a new flow. At a limit it takes those of an idle flow, since clients of DNS use a new port
+    /// for each query. At the limit of all ports, the one with the most flows gives way.
     fn make_room(&self) -> Option<[OwnedSemaphorePermit; 2]> {
         let acquire = || {
             let [own, all] = [&self.clients, &self.shared.flows].map(Arc::clone);
             Some([own.try_acquire_owned().ok()?, all.try_acquire_owned().ok()?])
         };
         acquire().or_else(|| {
-            self.flows.end(self.flows.longest_idle()?);
+            if self.clients.available_permits() == 0 {
+                self.flows.evict()?;
+            } else {
+                let routes = self.shared.udp_routes().into_iter();
+                let busiest = routes.min_by_key(|it| it.clients.available_permits())?;
+                busiest.flows.evict()?;
+            }
             self.shared.counters.flows_evicted.increment();
             acquire()
         })

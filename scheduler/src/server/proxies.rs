@@ -158,13 +158,13 @@ impl Link {
     async fn stream(&mut self) -> io::Result<()> {
         let (mut connection, mut signer, introduction) =
             timeout(ANSWER_TIMEOUT, self.connect()).await??;
-        let (mut inherited, is_outdated) = (introduction.lists, !introduction.has_all_ports);
+        let (mut inherited, has_all_ports) = (introduction.lists, introduction.has_all_ports);
         let (mut has_changed, mut sent) = (true, Routing::default());
         loop {
             let line = match has_changed {
                 true => {
                     let json;
-                    (sent, json) = self.next_lists(&mut inherited, is_outdated);
+                    (sent, json) = self.next_lists(&mut inherited, has_all_ports);
                     signer.sign(&json)
                 }
                 false => signer.sign(""),
@@ -175,7 +175,7 @@ impl Link {
                 lists: sent.lists.clone(),
                 ..serde_json::from_str(&answer)?
             };
-            if is_outdated {
+            if !has_all_ports {
                 report.add_unsupported(self.host_and_port().0);
             }
             self.pass_on(Some(report));
@@ -188,11 +188,11 @@ impl Link {
 
     /// Returns the latest lists, also as JSON with the `inherited` addresses that are still kept. The JSON for an
     /// outdated proxy has only the ports that it can parse.
-    fn next_lists(&mut self, inherited: &mut Lists, is_outdated: bool) -> (Routing, Arc<str>) {
+    fn next_lists(&mut self, inherited: &mut Lists, has_all_ports: bool) -> (Routing, Arc<str>) {
         let (routing, mut json) = self.lists.borrow_and_update().clone();
-        if is_outdated || (!inherited.is_empty() && routing.kept.is_some()) {
+        if !has_all_ports || (!inherited.is_empty() && routing.kept.is_some()) {
             let mut lists = routing.lists_with(inherited);
-            lists.retain(|port, _| !is_outdated || port.is_plain());
+            lists.retain(|port, _| has_all_ports || port.is_plain());
             json = serde_json::json!(lists).to_string().into();
         }
         (routing, json)

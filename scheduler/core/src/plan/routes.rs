@@ -8,7 +8,7 @@ use model::TaskId;
 
 use super::Situation;
 use super::backends::{Backends, NetworkFacts};
-use crate::proxy::{Knowledge, ProxyConfig, PublishedPort, Reports, split_address};
+use crate::proxy::{Knowledge, Protocol, ProxyConfig, PublishedPort, Reports, split_address};
 use crate::spec::Spec;
 use crate::state::{Goal, Instance, Obstacle, Phase, PortFault, Workload};
 use crate::{Name, Timestamp, proxy};
@@ -33,6 +33,8 @@ pub(super) struct Routes<'a> {
     backends: Option<Backends<'a>>,
     /// A number that it wants, and that another service has.
     pub(super) contested: Option<PortFault>,
+    /// A port that leaves out an instance, because its datagrams could return to a proxy.
+    circle: Option<PortFault>,
 }
 
 /// The instances behind one port.
@@ -57,9 +59,13 @@ impl<'a> Routes<'a> {
             proxies: ports.proxies,
             backends,
             contested: None,
+            circle: None,
         };
         let (of_cluster, of_machines) = (OnceCell::new(), OnceCell::new());
-        for (port, key) in numbers(service, ports.config) {
+        let numbers = numbers(service, ports.config);
+        let is_published =
+            |it: &PublishedPort| numbers.contains_key(it) || ports.owners.contains_key(it);
+        for (&port, key) in &numbers {
             if let Some(owner) = ports.owners.get(&port).filter(|it| **it != service.name) {
                 let reason = format!("{owner} publishes it");
                 routes.contested = Some(PortFault::Taken { port, reason });
@@ -71,10 +77,26 @@ impl<'a> Routes<'a> {
                 of_cluster
                     .get_or_init(|| choose_receivers(service, service.tasks().collect(), situation))
             };
-            let all = receivers.iter();
-            let addresses = Arc::from_iter(all.filter_map(|it| address(service, it, port, &key)));
+            let mut addresses = Vec::new();
+            for instance in receivers {
+                let Some(address) = address(service, instance, port, key) else {
+                    continue;
+                };
+                // Two such ports could pass a datagram to each other for ever.
+                if let Some(next) = udp_port_of_agent(instance, port, &address).filter(is_published)
+                {
+                    let reason = format!(
+                        "its instance on {} has the port {next}, which is published, too: choose another 'publish' or 'host'",
+                        instance.agent.host
+                    );
+                    routes.circle = Some(PortFault::Taken { port, reason });
+                } else {
+                    addresses.push(address);
+                }
+            }
+            let addresses: Arc<[String]> = addresses.into();
             let route = Route {
-                key,
+                key: key.clone(),
                 staying: addresses.iter().cloned().collect(),
                 addresses,
                 known: OnceCell::new(),
@@ -111,8 +133,14 @@ impl<'a> Routes<'a> {
                         && known.contains(own)
                 })
             };
-            let known = route.known.get_or_init(|| self.proxies.knowledge(*port));
-            if known.iter().any(needs_it) {
+            let is_needed = if let Some(machine) = split_address(own).1 {
+                let known = self.proxies.knowledge_on(machine, *port);
+                known.iter().any(needs_it)
+            } else {
+                let known = route.known.get_or_init(|| self.proxies.knowledge(*port));
+                known.iter().any(needs_it)
+            };
+            if is_needed {
                 return Err(Obstacle::Dependency(proxy::name()));
             }
         }
@@ -170,7 +198,8 @@ impl<'a> Routes<'a> {
             let mut running = self.service.tasks().filter(|it| it.phase == Phase::Running);
             running.find_map(|it| self.proxies.fault_on(&it.agent, port))
         };
-        (self.contested.clone().or_else(own)).or_else(|| used.iter().find_map(of_used))
+        let found = self.contested.as_ref().or(self.circle.as_ref()).cloned();
+        found.or_else(own).or_else(|| used.iter().find_map(of_used))
     }
 
     pub(super) fn take_backends(&mut self) -> Option<BTreeSet<TaskId>> {
@@ -194,6 +223,18 @@ fn numbers(service: &Workload, config: &ProxyConfig) -> BTreeMap<PublishedPort, 
     let given = former.chain(used);
     let given = given.map(|(number, key)| (PublishedPort::tcp(number), key));
     given.chain(own).collect()
+}
+
+/// Returns the port of an instance's agent to which `address` leads, if `port` is one for UDP.
+fn udp_port_of_agent(
+    instance: &Instance,
+    port: PublishedPort,
+    address: &str,
+) -> Option<PublishedPort> {
+    let (host, number) = address.rsplit_once(':')?;
+    let is_of_agent = host.trim_matches(['[', ']']) == instance.agent.address();
+    let number = number.parse().ok()?;
+    (is_of_agent && port.protocol == Protocol::Udp).then_some(PublishedPort { number, ..port })
 }
 
 /// Chooses the receivers of a loopback port. An available instance on another machine is of no use there.

@@ -61,6 +61,20 @@ impl Machine {
         self.proxies.values().filter_map(Proxy::answer)
     }
 
+    fn knowledge(&self, port: PublishedPort) -> impl Iterator<Item = Knowledge<'_>> {
+        let serving = self.proxies.values().filter(|it| !it.is_failing);
+        serving.filter_map(move |proxy| {
+            let addresses = match &proxy.report {
+                Some(report) => Some(report.lists.get(&port)?),
+                None => proxy.is_inherited.then_some(None)?,
+            };
+            Some(Knowledge {
+                addresses,
+                is_silent: proxy.is_silent,
+            })
+        })
+    }
+
     fn fault(&self, port: PublishedPort) -> Option<PortFault> {
         let host = || self.host.clone();
         let failures = self.proxies.values();
@@ -195,22 +209,16 @@ impl Reports {
 
     /// Returns the lists that the proxies have for a port. Equal ones in a row count once.
     pub(crate) fn knowledge(&self, port: PublishedPort) -> Vec<Knowledge<'_>> {
-        let mut all = Vec::new();
-        for Machine { proxies, .. } in self.machines.values() {
-            let serving = proxies.values().filter(|it| !it.is_failing);
-            all.extend(serving.filter_map(|proxy| {
-                let addresses = match &proxy.report {
-                    Some(report) => Some(report.lists.get(&port)?),
-                    None => proxy.is_inherited.then_some(None)?,
-                };
-                Some(Knowledge {
-                    addresses,
-                    is_silent: proxy.is_silent,
-                })
-            }));
-        }
+        let machines = self.machines.values();
+        let mut all: Vec<_> = machines.flat_map(|it| it.knowledge(port)).collect();
         all.dedup_by_key(|it| (it.addresses.map(Arc::as_ptr), it.is_silent));
         all
+    }
+
+    /// Returns the lists that the proxies of one machine have for a port.
+    pub(crate) fn knowledge_on(&self, machine: &str, port: PublishedPort) -> Vec<Knowledge<'_>> {
+        let machine = self.machines.get(machine).into_iter();
+        machine.flat_map(|it| it.knowledge(port)).collect()
     }
 
     /// Returns the first reason why requests to a port may fail on some machine. `listed` are the addresses behind it.

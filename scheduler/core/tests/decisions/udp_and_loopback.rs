@@ -3,10 +3,11 @@
 use messages::v1::{ContainerStatus, NetworkInfo, TaskState, network_info};
 use scheduler_core::Input;
 use scheduler_core::proxy::{PublishedPort, Report};
+use scheduler_core::request::Change;
 use scheduler_core::spec::{HostPort, Spec};
 use scheduler_core::state::PortFault;
 
-use crate::cluster::{Cluster, put};
+use crate::cluster::{Cluster, name, put};
 use crate::networks::{cluster, member};
 use crate::publishing::{proxy_on, refusal, serve, server};
 
@@ -131,5 +132,37 @@ fn an_outdated_proxy_shows_in_the_status_of_the_ports_that_need_it() {
         let faults = ["web", "log", "shop/db"].map(|it| cluster.workload(it).port_fault.clone());
         let of_db = has_instance.then(|| outdated("127.0.0.1:15432"));
         assert_eq!(faults, [None, Some(outdated("514/udp")), of_db]);
+    }
+}
+
+#[test]
+fn a_udp_port_never_leads_to_a_published_one() {
+    let cluster = &mut Cluster::new(2);
+    for (name, publish, host) in [("a", 31_005, 31_006), ("b", 31_006, 31_005)] {
+        let mut spec = with_protocol(name, publish, "udp");
+        spec.task.ports[0].host = HostPort::Fixed(host);
+        cluster.start(put(name, spec));
+        serve(cluster, 30, None);
+    }
+    assert_eq!(cluster.count("b"), 2);
+    assert_eq!(cluster.routing.lists[&port("31006/udp")].len(), 0);
+    let fault = format!("{:?}", cluster.workload("b").port_fault);
+    assert!(fault.contains("31005/udp, which is published"), "{fault}");
+}
+
+#[test]
+fn only_the_proxy_of_its_own_machine_holds_up_the_stop_of_a_loopback_instance() {
+    for (agent, is_held) in [("a0", false), ("a1", true)] {
+        let cluster = &mut with_local(15_432);
+        let old = cluster.workload("shop/db").tasks().next().unwrap().clone();
+        let silent = proxy_on(cluster, agent);
+        cluster.feed(Input::ProxyReported(silent.clone(), None));
+        cluster.start(Change::Restart(name("shop/db")));
+        for _ in 0..60 {
+            cluster.routing.proxies.remove(&silent);
+            serve(cluster, 1, None);
+        }
+        let runs = cluster.running.contains_key(old.task_id.as_str());
+        assert_eq!(runs, is_held, "{agent}");
     }
 }

@@ -49,6 +49,8 @@ use crate::events::{Event, Request};
 /// Time between two looks at the whole cluster.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
+const REQUESTS: Ceiling = ("requests", 69.0);
+
 /// The percentage of its cases that each rule may excuse, a little above that of a long run.
 pub const CEILINGS: [Ceiling; 13] = [
     ("capacity", 48.0),
@@ -59,7 +61,7 @@ pub const CEILINGS: [Ceiling; 13] = [
     ("gates", 4.0),
     ("once", 4.0),
     ("places", 2.0),
-    ("requests", 69.0),
+    REQUESTS,
     ("restores", 10.0),
     ("spread", 63.0),
     ("versions", 5.0),
@@ -82,7 +84,7 @@ pub const CEILINGS_WITH_NETWORKS: [Ceiling; 1] = [("names", 5.0)];
 pub const CEILINGS_WITH_ORDER: [Ceiling; 1] = [("order", 3.0)];
 
 /// The same for the rule of published ports, with UDP and loopback.
-pub const CEILINGS_WITH_PORTS: [Ceiling; 1] = [("requests", 69.0)];
+pub const CEILINGS_WITH_PORTS: [Ceiling; 2] = [REQUESTS, ("loopback", 0.0)];
 
 /// A promise of the scheduler. Each method returns a description of how it is broken.
 trait Rule: Send {

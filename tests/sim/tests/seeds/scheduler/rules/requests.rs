@@ -1,9 +1,9 @@
 //! A request gets through if an instance can answer it. The rule reads the proxies' lists in place of a client: each
 //! must lead to an instance for every published number, and for those that the tasks on its agent were given by `uses`.
 //! The scheduler never stops the last instance that a proxy knows, and a port without a proxy shows in the status.
-//! A loopback port counts only on the agent of each instance, and must lead nowhere else.
+//! A loopback port counts only on the agent of each instance, and must lead nowhere else. No other port leads to that instance.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use model::ids::TaskId;
@@ -121,6 +121,36 @@ fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
     ))
 }
 
+/// Checks that a proxy offers an instance with a loopback port only on loopback, and only on that instance's agent.
+fn check_loopback(proxy: &Proxy, truth: &Truth) -> Option<String> {
+    let is_local = |it: &&Task| published(it, truth).is_some_and(|it| it.is_loopback);
+    let (local, others): (Vec<_>, Vec<_>) = truth.tasks.values().partition(is_local);
+    let public: BTreeSet<_> = others
+        .iter()
+        .map(|it| (it.launch.agent, it.launch.port))
+        .collect();
+    let numbers = |it: &Task| [Some(bridge_number(&it.launch.task)), it.launch.port];
+    let private = local
+        .iter()
+        .flat_map(|task| numbers(task).map(|it| (task.launch.agent, it)));
+    let private: BTreeSet<_> = private.filter(|it| !public.contains(it)).collect();
+    (!local.is_empty()).then_some(())?;
+    let mut entries =
+        (proxy.lists.iter()).flat_map(|(port, all)| all.iter().map(move |it| (port, *it)));
+    let (port, address) = entries.find(|&(port, (agent, number))| {
+        let is_wrong = if port.is_loopback {
+            agent != proxy.agent
+        } else {
+            private.contains(&(agent, Some(number)))
+        };
+        truth.judges("loopback", &[]) && is_wrong
+    })?;
+    Some(format!(
+        "port {port} of agent {} leads to {address:?}, which is only for loopback there",
+        proxy.agent
+    ))
+}
+
 impl Rule for Requests {
     fn name(&self) -> &'static str {
         "requests"
@@ -129,12 +159,7 @@ impl Rule for Requests {
     fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
         match event {
             Event::Fact(Fact::KillSent(task)) => check_stop(&truth.tasks[task], truth),
-            Event::Fact(Fact::Routed(proxy, lists)) => {
-                let agent = truth.proxies.get(proxy)?.agent;
-                let mut local = lists.iter().filter(|(port, _)| port.is_loopback);
-                let (port, _) = local.find(|(_, all)| all.iter().any(|it| it.0 != agent))?;
-                Some(format!("port {port} of agent {agent} leads to another one"))
-            }
+            Event::Fact(Fact::Routed(proxy, _)) => check_loopback(truth.proxies.get(proxy)?, truth),
             _ => None,
         }
     }
