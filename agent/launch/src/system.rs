@@ -201,6 +201,11 @@ pub(crate) trait System {
     ) -> io::Error;
 }
 
+/// Writes a line to the task's log. The launch doesn't depend on that.
+fn log(line: &str) {
+    let _ = writeln!(io::stderr(), "{line}");
+}
+
 /// The kernel of this machine.
 pub(crate) struct Linux;
 
@@ -382,7 +387,7 @@ impl System for Linux {
     }
 
     fn lock_volume(&mut self, volume: &Path) -> io::Result<Place> {
-        lock_volume(volume).map(Place)
+        lock_volume(volume, log).map(Place)
     }
 
     fn open_subpath(
@@ -412,8 +417,7 @@ impl System for Linux {
         update: &Update<'_>,
     ) -> io::Result<()> {
         for line in keep::keep(sandbox, volume, hidden, update)? {
-            // The launch doesn't depend on the task's log.
-            let _ = writeln!(io::stderr(), "{line}");
+            log(&line);
         }
         Ok(())
     }

@@ -317,7 +317,7 @@ fn give_if_new(sandbox: &OwnedFd, volume: &Volume) -> io::Result<()> {
         return Ok(());
     }
     // Another container may be filling it from its image.
-    let _lock = lock_volume(&folder.canonicalize()?)?;
+    let _lock = lock_volume(folder, |line| tracing::info!("{line}"))?;
     if is_new()? {
         chown(folder, Some(owner.st_uid), Some(owner.st_gid))?;
     }

@@ -54,12 +54,12 @@ impl<'a> Part<'a> {
         }
     }
 
-    /// Opens the folder of the image that this part will hide. The mount reports a target that can't be used.
+    /// Opens the entry of the image that this part will hide. The mount reports a target that can't be used.
     fn hidden<S: System>(&self, system: &mut S, image: &S::Place) -> Option<S::Place> {
         let found = system
             .open_in_root(image, self.target, Missing::Fail)
             .ok()?;
-        (self.target.is_absolute() && system.is_folder(&found).ok()?).then_some(found)
+        self.target.is_absolute().then_some(found)
     }
 }
 
@@ -114,6 +114,7 @@ fn fill<S: System>(
         return Ok(());
     }
     let hidden = part.hidden(system, image);
+    let hidden = hidden.filter(|it| system.is_folder(it).unwrap_or(false));
     system.fill(hidden.as_ref(), &folder, writer, skipped)
 }
 

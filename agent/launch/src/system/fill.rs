@@ -98,8 +98,9 @@ fn copy_top(image: &OwnedFd, volume: &OwnedFd) -> io::Result<()> {
     set_attributes(volume, &top)
 }
 
-/// Does the same for an empty folder. The volume stays empty, so each launch comes here, and must not undo what a container
-/// has set. Only the image's own user takes the volume from another one, since it could not write there otherwise.
+/// Gives an empty volume the owner and mode of the image's empty folder. Runs at every launch, so it keeps a mode that a
+/// container has set. Only the image's own user takes the volume from another one, since it could not write there
+/// otherwise.
 fn adopt(image: &OwnedFd, volume: &OwnedFd, writer: Writer<'_>) -> io::Result<()> {
     let (top, present) = (fstat(image)?, fstat(volume)?);
     let may_take = present.st_uid == 0 || writer.user.is_none_or(|it| it.0 == top.st_uid);

@@ -13,12 +13,12 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{fstat, syncfs};
+use rustix::fs::{FileType, fstat, syncfs};
 
 use self::manifest::{Content, Manifest, Stored, Version, Versions};
 use self::tree::Tree;
 use super::Place;
-use super::volume::{Owner, Writer, open_folder};
+use super::volume::{Owner, Writer, is_empty, open_folder};
 use crate::info::Kept;
 
 /// The owner of the files if neither the container nor its image names one: the first user of a Linux laptop. Many
@@ -64,7 +64,7 @@ fn decide(last: Content, pending: Option<Content>, new: Content, present: Conten
     }
 }
 
-/// Brings a volume up to date with an upload in the sandbox, and removes that copy. `hidden` is the image's folder at the
+/// Brings a volume up to date with an upload in the sandbox, and removes that copy. `hidden` is the image's entry at the
 /// same path. Returns lines for the task's log.
 pub(super) fn keep(
     sandbox: &Place,
@@ -72,12 +72,14 @@ pub(super) fn keep(
     hidden: Option<&Place>,
     update: &Update<'_>,
 ) -> io::Result<Vec<String>> {
-    let hidden = hidden.map(|it| fstat(&it.0)).transpose()?;
-    let of_image = hidden.filter(|it| it.st_uid != 0);
+    let found = hidden.map(|it| fstat(&it.0)).transpose()?;
+    let of_image =
+        found.filter(|it| it.st_uid != 0 && FileType::from_raw_mode(it.st_mode).is_dir());
     let of_image = of_image.map(|it| (it.st_uid, it.st_gid));
     let mut merge = Merge {
         upload: Tree::new(&sandbox.0, &update.files.source),
         volume: Tree::new(&volume.0, update.subpath),
+        image: hidden.map(|it| Tree::new(&it.0, Path::new(""))),
         owner: update.writer.user.or(of_image).unwrap_or(USUAL_OWNER),
         update,
         notes: Vec::new(),
@@ -88,7 +90,7 @@ pub(super) fn keep(
     let _ = update.writer.act(|| merge.upload.remove_all());
     if merge.further_notes > 0 {
         let (count, target) = (merge.further_notes, update.files.target.display());
-        let line = format!("Both sides have changed {count} more files in {target}");
+        let line = format!("{count} more files in {target} were kept or saved as .NAME.saved-N~");
         merge.notes.push(line);
     }
     Ok(merge.notes)
@@ -98,6 +100,7 @@ pub(super) fn keep(
 struct Merge<'a> {
     upload: Tree<'a>,
     volume: Tree<'a>,
+    image: Option<Tree<'a>>,
     /// The owner of new entries, unless their folder has another one than root.
     owner: Owner,
     update: &'a Update<'a>,
@@ -125,7 +128,11 @@ impl Merge<'_> {
         let needs_manifest = !is_empty || !matches!(stored, Stored::Missing);
         let mut last = match stored {
             Stored::Valid(manifest) => manifest,
-            Stored::Missing => Manifest::default(),
+            Stored::Missing => match writer.act(|| self.take_over(&new))? {
+                Some(manifest) => manifest,
+                // Without a manifest, the data stays safe from later uploads, too.
+                None => return Ok(()),
+            },
             Stored::Damaged => self.start_again(&new),
         };
         let interrupted = last.pending.clone();
@@ -154,11 +161,39 @@ impl Merge<'_> {
         file.write(&Manifest::complete(upload, new))
     }
 
-    /// Returns a manifest with which nothing changes. Without the last upload, newer data can't be told from older.
+    /// Lists the entries that a first upload replaces: empty ones, and the image's files. Returns `None` if it would
+    /// replace a container's data. Then none of it is applied, since that could mix the files of two databases.
+    fn take_over(&mut self, new: &Versions) -> io::Result<Option<Manifest>> {
+        let mut manifest = Manifest::default();
+        for (path, wanted) in new {
+            let present = self.volume.version(path)?;
+            let of_image = || Some(self.image.as_ref()?.version(path).ok()?.content);
+            let is_data = match present.content {
+                Content::Absent => continue,
+                same if same == wanted.content => continue,
+                Content::Folder => !is_empty(&self.volume.open(path)?)?,
+                Content::Other => true,
+                other => other != Content::empty_file() && Some(other) != of_image(),
+            };
+            if is_data {
+                let (target, place) = (self.update.files.target.display(), self.place(path));
+                self.note(format!(
+                    "The deployment's files were not put into {target}, because they would replace {place:?}, which no deployment \
+                     has put there. To get them, delete it in the volume and restart"
+                ));
+                return Ok(None);
+            }
+            manifest.entries.insert(path.clone(), present);
+        }
+        Ok(Some(manifest))
+    }
+
+    /// Takes the new upload as applied, so that no file is overwritten. Without the last upload, newer data can't be told
+    /// from older.
     fn start_again(&mut self, new: &Versions) -> Manifest {
         let target = self.update.files.target.display();
         self.note(format!(
-            "The list of the uploaded files in {target} is damaged. All files stay as they are, and later changes arrive again"
+            "The list of the uploaded files in {target} is damaged, so this deployment's changes were not applied. The next change is"
         ));
         Manifest::complete(&self.update.files.upload, new.clone())
     }

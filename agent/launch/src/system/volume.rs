@@ -4,12 +4,12 @@
 //! from an open folder, one name at a time.
 
 use std::ffi::{CStr, CString};
-use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd, AsRawFd as _, OwnedFd};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{AtFlags, Dir, Gid, Mode, OFlags, Stat, Uid, chownat, openat};
+use nix::fcntl::{FcntlArg, fcntl};
+use rustix::fs::{AtFlags, Dir, Gid, Mode, OFlags, Stat, Uid, chownat, open, openat, stat};
 use rustix::io::Errno;
 
 use super::{Place, as_user};
@@ -21,6 +21,10 @@ pub(super) type Owner = (u32, u32);
 
 /// The modes with which the agent creates a volume.
 const NEW_MODES: [u32; 2] = [0o755, 0o750];
+
+/// The file in which each volume has a byte as its lock, so that a destroyed volume leaves nothing behind. Only root can
+/// open it. A container could hold a lock on the volume itself, as some databases do.
+const LOCKS: &str = "/run/mesos-volumes.lock";
 
 /// The container for which a volume is changed.
 #[derive(Debug, Clone, Copy, Default)]
@@ -41,17 +45,37 @@ impl Writer<'_> {
     }
 }
 
-/// Waits until no other launch prepares the volume at this path, and keeps them out until the result is dropped.
-///
-/// The lock is on the folder above the volume. A container could hold one on the volume itself, as some databases do.
+/// Waits until no other launch prepares the volume at this path, and keeps them out until the result is dropped. Calls
+/// `report` with a line for a log if it has to wait.
 ///
 /// # Errors
 ///
-/// Fails if that folder can't be opened.
-pub fn lock_volume(volume: &Path) -> io::Result<OwnedFd> {
-    let above = File::open(volume.parent().unwrap_or(volume))?;
-    rustix::fs::flock(&above, rustix::fs::FlockOperation::LockExclusive)?;
-    Ok(above.into())
+/// Fails if the volume is missing, or the caller is not root.
+pub fn lock_volume(volume: &Path, report: impl FnOnce(&str)) -> io::Result<OwnedFd> {
+    lock_in(Path::new(LOCKS), volume, report)
+}
+
+fn lock_in(locks: &Path, volume: &Path, report: impl FnOnce(&str)) -> io::Result<OwnedFd> {
+    let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+    let file = open(locks, flags, Mode::RUSR | Mode::WUSR)
+        .map_err(|error| io::Error::other(format!("'{}': {error}", locks.display())))?;
+    let found = stat(volume)?;
+    // Two volumes with the same byte would only wait for each other.
+    let byte = libc::flock {
+        l_type: libc::F_WRLCK as libc::c_short,
+        l_whence: libc::SEEK_SET as libc::c_short,
+        l_start: ((found.st_ino ^ found.st_dev.rotate_left(32)) & (u64::MAX >> 2)).cast_signed(),
+        l_len: 1,
+        l_pid: 0,
+    };
+    if fcntl(&file, FcntlArg::F_OFD_SETLK(&byte)).is_err() {
+        let volume = volume.display();
+        report(&format!(
+            "Waiting for another task, which is filling the volume {volume}"
+        ));
+        fcntl(&file, FcntlArg::F_OFD_SETLKW(&byte))?;
+    }
+    Ok(file)
 }
 
 /// Opens a file or folder in a volume. Creates a missing one as a folder of the writer.
@@ -115,4 +139,26 @@ pub(super) fn is_empty(folder: &OwnedFd) -> io::Result<bool> {
 /// Returns a path that leads to an open entry, wherever it is moved. No volume hides `/proc` yet.
 pub(super) fn path_of(entry: &OwnedFd) -> PathBuf {
     format!("/proc/self/fd/{}", entry.as_raw_fd()).into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_launch_on_the_same_volume_waits_and_says_so() {
+        let [run, first, second] = [(); 3].map(|()| tempfile::tempdir().unwrap());
+        let locks = run.path().join("locks");
+        let is_free = |line: &str| panic!("{line}");
+        let held = lock_in(&locks, first.path(), is_free).unwrap();
+        let _other = lock_in(&locks, second.path(), is_free).unwrap();
+        let mut log = String::new();
+        let release = |line: &str| {
+            log.push_str(line);
+            drop(held);
+        };
+        lock_in(&locks, first.path(), release).unwrap();
+        assert!(log.starts_with("Waiting for another task"), "{log}");
+        assert_eq!(stat(&locks).unwrap().st_mode & 0o077, 0);
+    }
 }

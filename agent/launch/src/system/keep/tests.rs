@@ -44,7 +44,7 @@ fn describe(top: &Path, folder: &Path, found: &mut Vec<String>) {
 impl Site {
     fn new(subpath: &'static str) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        create(folder.path(), "volume/ outside/a=safe");
+        create(folder.path(), "volume/ image/ outside/a=safe");
         Self { folder, subpath }
     }
 
@@ -75,7 +75,8 @@ impl Site {
             },
         };
         let open = Place(File::open(&sandbox).unwrap().into());
-        let notes = keep(&open, &self.place(), None, &update)?;
+        let image = Place(File::open(self.path("../image")).unwrap().into());
+        let notes = keep(&open, &self.place(), Some(&image), &update)?;
         assert_eq!(sandbox.path().read_dir().unwrap().count(), 0);
         Ok(notes)
     }
@@ -116,8 +117,10 @@ impl Site {
         let top = File::open(&upload).unwrap().into();
         let new = Tree::new(&top, Path::new("")).list().unwrap();
         let file = manifest::File::new(&volume.0, Path::new(self.subpath));
-        let Stored::Valid(mut manifest) = file.read().unwrap() else {
-            panic!("there is no manifest");
+        let mut manifest = match file.read().unwrap() {
+            Stored::Valid(manifest) => manifest,
+            Stored::Missing => Manifest::default(),
+            Stored::Damaged => panic!("the manifest is damaged"),
         };
         let paths = new.keys().chain(manifest.entries.keys()).cloned().collect();
         manifest.announce(&paths, &new);
@@ -148,6 +151,36 @@ fn each_side_keeps_its_changes_and_a_conflict_loses_nothing() {
     site.start("both=1");
     let content = site.content();
     assert!(content.starts_with(".both.saved-1~=task .both.saved-2~=again both=1 retained"));
+}
+
+#[test]
+fn without_a_manifest_no_upload_replaces_a_containers_data() {
+    let site = Site::new("");
+    site.write("data=live log=live");
+    for upload in ["a=1 data=1", "a=2 data=2"] {
+        assert!(site.start(upload)[0].contains("would replace \"/app/data\""));
+        assert_eq!(site.content(), "data=live log=live");
+    }
+    fs::remove_file(site.path("data")).unwrap();
+    assert!(site.start("a=2 data=2").is_empty());
+    assert_eq!(site.content(), "a=2 data=2 log=live");
+}
+
+#[test]
+fn a_first_upload_replaces_the_images_files_and_empty_entries() {
+    let site = Site::new("");
+    site.write("../image/conf=image conf=image file= folder/ own=task same=1");
+    assert!(site.start("conf=1 file=1 folder=1 same=1").is_empty());
+    assert_eq!(site.content(), "conf=1 file=1 folder=1 own=task same=1");
+}
+
+#[test]
+fn an_interrupted_first_upload_ends_in_the_next_one() {
+    let site = Site::new("");
+    site.announce("a=1 b=1 c=1");
+    site.write("a=1 b=");
+    assert!(site.start("a=2 b=2 c=2").is_empty());
+    assert_eq!(site.content(), "a=2 b=2 c=2");
 }
 
 #[test]

@@ -166,7 +166,7 @@ impl<'a> Tree<'a> {
             }
             if version.content == Content::Other || all.len() + waiting.len() >= MAX_ENTRIES {
                 return Err(io::Error::other(
-                    "the sandbox has other files than an upload",
+                    "the upload has a special file, a file above 256 MB, or more than 50,000 entries",
                 ));
             }
             all.insert(path, version);
@@ -345,7 +345,7 @@ impl Slot {
         Ok(saved)
     }
 
-    /// Does the same by writing to the file that is here.
+    /// Overwrites the file in place, so that running containers see the new content.
     fn overwrite(
         &self,
         file: OwnedFd,
