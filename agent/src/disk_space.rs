@@ -29,13 +29,14 @@ impl Agent {
         let walking = self.ports.containerizer.footprints(ids, &work_dir);
         let measuring = async move {
             let footprints = walking.await.into_iter().map(|(id, it)| {
-                let [sandbox, volumes, repeated] =
-                    [it.sandbox, it.volumes, it.repeated].map(amount);
+                let [sandbox, volumes, without_size, repeated] =
+                    [it.sandbox, it.volumes, it.without_size, it.repeated].map(amount);
                 (
                     id,
                     Footprint {
                         sandbox,
                         volumes,
+                        without_size,
                         repeated,
                     },
                 )

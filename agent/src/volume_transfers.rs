@@ -115,7 +115,8 @@ impl Volume {
     }
 
     async fn room_bytes(&self) -> io::Result<u64> {
-        let free = self.on_disk(|it| install::free_bytes(&it.folder)).await?;
+        let measure = |it: &Self| install::free_bytes(&it.folder, &it.published.load().config);
+        let free = self.on_disk(measure).await?;
         Ok(free.min(self.size_bytes()))
     }
 

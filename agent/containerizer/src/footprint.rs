@@ -33,6 +33,8 @@ pub struct Footprint {
     pub sandbox: FolderSize,
     /// Its writable persistent volumes.
     pub volumes: FolderSize,
+    /// The part of `volumes` that is in those without a size.
+    pub without_size: FolderSize,
     /// The part of `volumes` that is shared with a container earlier in the same measurement.
     pub repeated: FolderSize,
 }
@@ -65,15 +67,16 @@ pub(crate) fn measure(
     };
     let resources = container.resources();
     let volumes = resources.volumes().filter(|it| !is_read_only(it));
-    let volumes = volumes.filter_map(|it| it.volume_path(work_dir));
-    let volumes: BTreeSet<_> = volumes
-        .filter(|it| device(it) == device(work_dir))
+    let volumes =
+        volumes.filter_map(|it| Some((it.volume_path(work_dir)?, it.is_unsized_volume())));
+    let volumes: BTreeMap<_, _> = volumes
+        .filter(|(it, _)| device(it) == device(work_dir))
         .collect();
     let mut footprint = Footprint {
         sandbox: size(&sandbox),
         ..Footprint::default()
     };
-    for folder in volumes {
+    for (folder, is_unsized) in volumes {
         if let Some(known) = measured.get(&folder) {
             footprint.repeated.add(*known);
         }
@@ -81,6 +84,9 @@ pub(crate) fn measure(
             .entry(folder)
             .or_insert_with_key(|it| size(std::slice::from_ref(it)));
         footprint.volumes.add(*found);
+        if is_unsized {
+            footprint.without_size.add(*found);
+        }
     }
     footprint
 }

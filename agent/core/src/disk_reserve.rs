@@ -53,6 +53,8 @@ pub struct Footprint {
     pub sandbox: DiskAmount,
     /// Its writable persistent volumes.
     pub volumes: DiskAmount,
+    /// The part of `volumes` that is in those without a size. Only its growth counts against the container.
+    pub without_size: DiskAmount,
     /// The part of `volumes` that is shared with a container earlier in the same measurement.
     pub repeated: DiskAmount,
 }
@@ -65,8 +67,6 @@ pub(crate) struct Occupant {
     pub(crate) sandbox_bytes: u64,
     /// The total size of its volumes.
     pub(crate) volume_bytes: u64,
-    /// Whether one of them has no size. Then only their growth counts against it.
-    pub(crate) has_unsized_volume: bool,
 }
 
 /// The fullness of the disk.
@@ -105,6 +105,11 @@ pub(crate) struct DiskReserve {
     baseline: Option<Baseline>,
     /// Set while containers are measured: whether the cleanup had ended when that began.
     measuring: Option<bool>,
+}
+
+/// Returns the size of the reserve on a disk of `total` bytes. `wanted` is `--disk_reserve`.
+pub fn reserve_bytes(wanted: u64, total: u64) -> u64 {
+    wanted.min(total / DISK_PER_RESERVE)
 }
 
 // === impl DiskSpace ===
@@ -148,10 +153,8 @@ impl DiskSpace {
     fn excess(&self, occupant: &Occupant) -> u64 {
         let beyond = |used, requested| self.weigh(used).saturating_sub(requested);
         let in_sandbox = beyond(occupant.used.sandbox, occupant.sandbox_bytes);
-        if occupant.has_unsized_volume {
-            return in_sandbox;
-        }
-        in_sandbox.saturating_add(beyond(occupant.used.volumes, occupant.volume_bytes))
+        let in_volumes = beyond(occupant.used.volumes, occupant.volume_bytes);
+        in_sandbox.saturating_add(in_volumes.saturating_sub(self.weigh(occupant.used.without_size)))
     }
 }
 
@@ -172,8 +175,7 @@ impl DiskReserve {
 
     /// Returns the size of the reserve on this disk. It is 0 until the disk was checked.
     pub(crate) fn bytes(&self) -> u64 {
-        self.max_bytes
-            .min(self.space.total.bytes / DISK_PER_RESERVE)
+        reserve_bytes(self.max_bytes, self.space.total.bytes)
     }
 
     /// Returns the size that the ballast should have.

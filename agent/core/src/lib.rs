@@ -47,7 +47,7 @@ pub use config::{
     Config, ContainerSetting, DockerConfig, DomainSocket, LoginTimeout, Oversubscription,
     ReconfigurationPolicy,
 };
-pub use disk_reserve::{DiskAmount, DiskSpace, Footprint};
+pub use disk_reserve::{DiskAmount, DiskSpace, Footprint, reserve_bytes};
 pub use effect::{Answer, CallId, ContainerLaunch, Effect, VolumeFolder};
 pub use input::{Input, Load, Master, Termination};
 pub use state::State;

@@ -5,22 +5,29 @@ use std::io;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
 use std::path::Path;
 
+use agent_core::{Config, reserve_bytes};
 use containerizer::remove_tree;
 use rustix::fs::{
-    Dir, Mode, OFlags, XattrFlags, fgetxattr, flistxattr, fsetxattr, openat, renameat, statvfs,
+    Dir, Mode, OFlags, XattrFlags, fgetxattr, flistxattr, fsetxattr, openat, renameat, stat,
+    statvfs,
 };
 use rustix::process::geteuid;
 use transfers::{STAGED_ROOT, STAGING_FOLDER, UNFINISHED_MARK};
 
-/// Space that an import leaves free on a disk, which may also hold the state of daemons.
+/// Space that an import leaves free on a disk, besides the agent's reserve. The disk may also hold the state of daemons.
 const SPARE_BYTES: u64 = 256 << 20;
 /// Maximum size of an extended attribute, and of the list of their names, in Linux.
 const MAX_ATTRIBUTE_BYTES: usize = 64 << 10;
 
 /// Returns the space that an import may take from a volume's disk.
-pub(super) fn free_bytes(volume: &Path) -> io::Result<u64> {
+pub(super) fn free_bytes(volume: &Path, config: &Config) -> io::Result<u64> {
     let disk = statvfs(volume)?;
-    Ok((disk.f_bavail.saturating_mul(disk.f_frsize)).saturating_sub(SPARE_BYTES))
+    let [total, free] = [disk.f_blocks, disk.f_bavail].map(|it| it.saturating_mul(disk.f_frsize));
+    let mut spare = SPARE_BYTES;
+    if stat(volume)?.st_dev == stat(&config.work_dir)?.st_dev {
+        spare += reserve_bytes(config.disk_reserve_bytes, total);
+    }
+    Ok(free.saturating_sub(spare))
 }
 
 /// Returns the free inodes of a volume's disk. A file system without a limit reports none at all.

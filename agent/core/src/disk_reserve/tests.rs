@@ -214,7 +214,7 @@ proptest! {
 #[test]
 fn a_volume_without_a_size_is_blamed_only_for_its_growth() {
     let mut machine = Machine::new();
-    machine.task("database").has_unsized_volume = true;
+    machine.task("database").used.without_size.bytes = 30_000 * MB;
     machine.write("database", true, 30_000 * MB);
     machine.task("logger");
     machine.write("logger", false, 8500 * MB);
@@ -225,15 +225,25 @@ fn a_volume_without_a_size_is_blamed_only_for_its_growth() {
     machine.check(3);
     assert_eq!(machine.evicted, ["logger"]);
     machine.write("database", true, 1000 * MB);
+    machine.task("database").used.without_size.bytes += 1000 * MB;
     machine.check(3);
     assert_eq!(machine.evicted, ["logger", "database"]);
 }
 
 #[test]
+fn a_volume_without_a_size_does_not_excuse_the_tasks_other_volumes() {
+    let mut machine = Machine::new();
+    machine.task("database").used.without_size.bytes = 30_000 * MB;
+    machine.write("database", true, 38_500 * MB);
+    machine.check(3);
+    assert_eq!(machine.evicted, ["database"]);
+}
+
+#[test]
 fn the_growth_of_a_shared_volume_counts_once() {
     let mut machine = Machine::new();
-    machine.task("first").has_unsized_volume = true;
-    machine.task("second").has_unsized_volume = true;
+    machine.task("first");
+    machine.task("second");
     machine.leave(1900 * MB);
     machine.check(3);
     // Something else takes more than the volume does.

@@ -155,7 +155,6 @@ impl Agent {
                 used: *used,
                 sandbox_bytes: disk_bytes(requested, |it| !it.is_persistent_volume()),
                 volume_bytes: disk_bytes(requested, Resource::is_persistent_volume),
-                has_unsized_volume: requested.iter().any(Resource::is_unsized_volume),
             };
             Some((id.clone(), occupant))
         };
@@ -236,7 +235,8 @@ fn describe(occupant: &Occupant, space: &DiskSpace) -> String {
     let sandbox = part(occupant.used.sandbox, Some(occupant.sandbox_bytes));
     let mut text = format!("The task's sandbox had {sandbox}, and is removed");
     if occupant.volume_bytes > 0 {
-        let requested = Some(occupant.volume_bytes).filter(|_| !occupant.has_unsized_volume);
+        let are_sized = occupant.used.without_size == DiskAmount::default();
+        let requested = are_sized.then_some(occupant.volume_bytes);
         let volumes = part(occupant.used.volumes, requested);
         text += &format!(". Its volumes have {volumes}, and are kept");
     }
