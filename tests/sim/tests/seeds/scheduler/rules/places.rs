@@ -3,6 +3,7 @@
 //! ID their agents have now. The same holds for a job, which reserves only its volume.
 //! The sharers of a group's volume keep their places, too, and get no empty copy while one with data is kept.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use model::ids::TaskId;
@@ -76,8 +77,10 @@ fn kept_places(workload: usize, truth: &Truth) -> usize {
     if !truth.plan.is_sharer(workload) {
         return kept_volumes(workload, truth).count();
     }
-    let has_started = truth.tasks_of(workload).any(|it| it.started.is_some());
-    usize::from(has_started && truth.volumes.values().all(|it| !it.is_given_up))
+    // The IDs of an instance's tasks differ only in their last part.
+    let started = truth.tasks_of(workload).filter(|it| it.started.is_some());
+    let instances = started.filter_map(|it| Some(it.launch.task.as_str().rsplit_once('.')?.0));
+    instances.collect::<BTreeSet<_>>().len()
 }
 
 impl Rule for Places {
@@ -143,10 +146,16 @@ impl Rule for Places {
 /// Checks that a service's instances run in a full cluster.
 fn check_return(workload: usize, truth: &Truth) -> Option<String> {
     let count = truth.count(workload)?;
-    let excuses = [(
-        truth.was_removed_since(workload, Duration::ZERO),
-        "a removal has ended the reservations",
-    )];
+    let excuses = [
+        (
+            truth.was_removed_since(workload, Duration::ZERO),
+            "a removal has ended the reservations",
+        ),
+        (
+            truth.plan.is_sharer(workload) && truth.volumes.values().any(|it| it.is_given_up),
+            "the sharers have left their places with a volume that was given up",
+        ),
+    ];
     // A program that hangs never serves, and the job before its repair may find no room.
     let is_back = |it: &&Task| it.serves() || (it.runs() && it.launch.program.flaw == Flaw::Hangs);
     let back = truth.tasks_of(workload).filter(is_back).count();
