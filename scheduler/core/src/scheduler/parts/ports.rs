@@ -10,7 +10,7 @@ use std::sync::Arc;
 use model::TaskId;
 
 use super::Store;
-use crate::proxy::{Kept, PublishedPort, Report, Reports, Routing};
+use crate::proxy::{Kept, Protocol, PublishedPort, Report, Reports, Routing};
 use crate::scheduler::{Changed, ClockStep};
 use crate::state::{Goal, Instance, Phase, Restored, State, Workload};
 use crate::{Name, Timestamp, proxy};
@@ -66,6 +66,16 @@ impl Ports {
         routes: BTreeMap<PublishedPort, Arc<[String]>>,
     ) {
         let before = self.by_owner.remove(name).unwrap_or_default();
+        // A UDP port leaves out the instances whose own number is published.
+        let is_udp = |it: &&PublishedPort| it.protocol == Protocol::Udp;
+        if !before
+            .iter()
+            .filter(is_udp)
+            .eq(routes.keys().filter(is_udp))
+        {
+            let all = self.owners.keys().filter(is_udp).copied();
+            self.changes.extend(all.map(Changed::Port));
+        }
         for port in before.iter().filter(|it| !routes.contains_key(it)) {
             self.owners.remove(port);
             self.routing.lists.remove(port);
