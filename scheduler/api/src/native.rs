@@ -140,19 +140,28 @@ pub(crate) fn find<'a>(state: &'a State, path: &[&str]) -> Result<&'a Workload, 
             None if state.workloads.keys().any(is_volume) => {
                 Some(". It is a volume: see `mesos volumes`".to_owned())
             }
-            None => similar_name(
-                &name,
-                state
+            None => {
+                let known = state
                     .workloads
                     .keys()
-                    .filter(|it| it.kept_volume().is_none()),
-            )
-            .map(|it| format!(". Did you mean '{it}'?")),
+                    .filter(|it| it.kept_volume().is_none());
+                let meant = below_a_team(&name, known.clone())
+                    .or_else(|| similar_name(&name, known).cloned());
+                meant.map(|it| format!(". Did you mean '{it}'?"))
+            }
         };
         let advice = advice.unwrap_or_default();
         Error::new(404, format!("No service or job is called '{name}'{advice}"))
     };
     Ok(state.workloads.get(&name).ok_or_else(unknown)?)
+}
+
+/// Returns the workload or group that has this name below a top-level group, as a member's Compose project has.
+fn below_a_team<'a>(name: &Name, mut known: impl Iterator<Item = &'a Name>) -> Option<Name> {
+    known.find_map(|it| {
+        let full = format!("{}/{name}", it.top_group()).parse().ok()?;
+        it.is_within(&full).then_some(full)
+    })
 }
 
 fn existing(state: &State, path: &[&str]) -> Result<Name, Error> {

@@ -1,5 +1,7 @@
 //! The rights that each request needs.
 
+use std::collections::BTreeSet;
+
 use model::acls::{Action, PORT_PREFIX};
 use model::teams;
 
@@ -175,6 +177,7 @@ impl Rights {
             self.keep_to_quota(name, &spec.task, facts)?;
         }
         let identity = Identity::of(&spec.task, facts.settings.group_user(name));
+        let mut ports = BTreeSet::new();
         for access in host_access(&spec.task, identity, &self.default_user) {
             let (action, object, cause) = match &access {
                 HostAccess::User(user) => (Action::DeployAsUsers, *user, "its user"),
@@ -182,7 +185,7 @@ impl Rights {
                     (Action::UseHostPaths, path.as_str(), "a path of the host")
                 }
                 HostAccess::Port(number) => {
-                    self.publish(name, *number)?;
+                    ports.insert(*number);
                     continue;
                 }
                 HostAccess::Privileged(cause) => {
@@ -197,22 +200,30 @@ impl Rights {
                 Refusal::Forbidden(format!("{error}, which '{name}' needs for {cause}{advice}"))
             })?;
         }
-        Ok(())
+        self.publish(name, ports)
     }
 
-    /// Checks a port below 1024. The right to all privileges includes that to a single port.
-    fn publish(&self, name: &Name, number: u16) -> Result<(), Refusal> {
-        let (action, port) = (Action::DeployPrivileged, format!("{PORT_PREFIX}{number}"));
+    /// Checks ports below 1024. The right to all privileges includes that to single ports.
+    fn publish(&self, name: &Name, mut numbers: BTreeSet<u16>) -> Result<(), Refusal> {
+        let action = Action::DeployPrivileged;
+        let object = |number: u16| format!("{PORT_PREFIX}{number}");
+        numbers.retain(|it| !self.acls.lists(self.principal(), action, &object(*it)));
+        let Some(first) = numbers.pop_first() else {
+            return Ok(());
+        };
         let Err(error) = self.allow(action, name.top_group()) else {
             return Ok(());
         };
-        if self.acls.lists(self.principal(), action, &port) {
-            return Ok(());
-        }
-        let error = self.allow(action, &port).err().unwrap_or(error);
+        let error = self.allow(action, &object(first)).err().unwrap_or(error);
+        let others: Vec<_> = numbers.iter().map(u16::to_string).collect();
+        let others = if others.is_empty() {
+            String::new()
+        } else {
+            format!(". It needs the same for {}", others.join(", "))
+        };
         let advice = error.advice();
         Err(Refusal::Forbidden(format!(
-            "{error}, which '{name}' needs for publishing a port below 1024{advice}"
+            "{error}, which '{name}' needs for publishing a port below 1024{advice}{others}"
         )))
     }
 

@@ -113,12 +113,16 @@ fn each_way_to_the_host_needs_a_rule() {
     };
     let parameter = ("volume".to_owned(), "/:/host".to_owned());
     let in_sandbox = VolumeSource::Host("mine".to_owned());
-    let ssh = Port {
-        publish: Some(22),
+    let low = |number| Port {
+        publish: Some(number),
         ..Port::default()
     };
     for (spec, words) in [
-        (web(|it| it.ports = vec![ssh]), "below 1024"),
+        (web(|it| it.ports = vec![low(22)]), "below 1024"),
+        (
+            web(|it| it.ports = vec![low(25), low(22), low(143)]),
+            "the same for 25, 143",
+        ),
         (web(|it| it.user = Some("blog".into())), "users 'blog'"),
         (web(|it| it.user = Some("00:5".into())), "users 'root'"),
         (web(|it| it.volumes = host("//etc/./")), "paths '/etc'"),

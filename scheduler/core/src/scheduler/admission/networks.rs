@@ -54,7 +54,14 @@ impl Admission<'_> {
         for (&name, own) in members.iter().filter_map(|it| Some((it, spec(it)?))) {
             for host in own.host_names(name) {
                 if let Some(other) = owners.insert(host.clone(), name).filter(|it| *it != name) {
-                    let message = format!("gives it the name '{host}', which '{other}' has");
+                    let (name, other) = if is_edited(name) {
+                        (name, other)
+                    } else {
+                        (other, name)
+                    };
+                    let message = format!(
+                        "gives it the name '{host}', which '{other}' has: choose another name, or remove that one first"
+                    );
                     return Err(invalid(name, KEY, message));
                 }
             }
