@@ -68,6 +68,8 @@ pub struct Status {
     pub crashes: Option<u32>,
     /// Whether it is a service with an instance on each agent.
     pub is_per_agent: bool,
+    /// Whether it is a service that is scaled to 0.
+    pub is_stopped: bool,
     /// A published port that can't be opened or may not work, with the cause.
     pub port_fault: Option<String>,
     /// The reason why connections in its private network may fail.
@@ -300,6 +302,10 @@ impl Status {
                 || advice.is_some() && !awaits_promotion(workload),
             availability: Availability::of(workload, now),
             crashes: (workload.delay.filter(|it| it.is_crash_loop(now))).map(|it| it.failures),
+            is_stopped: workload
+                .spec()
+                .service()
+                .is_some_and(|it| it.count == Count::Fixed(0)),
             is_per_agent: spec.service().is_some_and(|it| it.count == Count::PerAgent),
             port_fault: fault.and_then(|fault| match fault {
                 PortFault::Taken { port, reason } => Some(format!("port {port}: {reason}")),

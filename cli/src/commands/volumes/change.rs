@@ -117,6 +117,7 @@ pub(super) async fn destroy_by_scheduler(
     let paths = Vec::from_iter(all.iter().filter(is_sibling).map(|it| it.path.clone()));
     let (paths, service, host) = (some_of(&paths), &volume.service, &volume.host);
     let title = match volume.sharers {
+        Some(_) if volume.is_old_copy => format!("the old copy of {service} on {host}"),
         Some(_) => format!("the volume {service} on {host}"),
         None => format!("'{paths}' of {service} on {host}"),
     };

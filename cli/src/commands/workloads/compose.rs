@@ -13,7 +13,7 @@ use client::cluster::Cluster;
 use scheduler_compose::{Destination, Options, Project, Translation};
 use scheduler_core::Name;
 use scheduler_formats::service_file;
-use scheduler_formats::status::{Status, VolumeStatus};
+use scheduler_formats::status::{Receipt, Status, VolumeStatus};
 use tokio::time::timeout;
 
 use self::secrets::Secrets;
@@ -78,6 +78,19 @@ fn current_dir() -> io::Result<PathBuf> {
     Ok(named.filter(is_same).unwrap_or(real))
 }
 
+/// Takes the values out of the lines that show changed variables, because they are often passwords from `.env`.
+pub(super) fn hide_variables(mut receipt: Receipt) -> Receipt {
+    for line in &mut receipt.changes {
+        if let Some((key, _)) = line
+            .split_once(": ")
+            .filter(|it| it.0.starts_with("  env."))
+        {
+            *line = format!("{key}: changed");
+        }
+    }
+    receipt
+}
+
 /// A project's group, with all that the scheduler has of it.
 pub(super) struct Group<'a> {
     project: &'a Project,
@@ -85,6 +98,8 @@ pub(super) struct Group<'a> {
     pub(super) secrets: Secrets<'a>,
     /// The services and jobs that the project no longer has.
     orphans: Vec<String>,
+    /// The services that are scaled to 0.
+    stopped: BTreeSet<String>,
 }
 
 impl<'a> Group<'a> {
@@ -116,6 +131,7 @@ impl<'a> Group<'a> {
             destination,
             secrets,
             orphans: Vec::new(),
+            stopped: BTreeSet::new(),
         })
     }
 
@@ -150,6 +166,8 @@ impl<'a> Group<'a> {
         members.retain(|it| in_group(&it.name).is_some() && !keeps_volume(&it.name));
         *services = members.iter().map(|it| it.name.clone()).collect();
         self.orphans = services.difference(&own).cloned().collect();
+        let stopped = members.iter().filter(|it| it.is_stopped);
+        self.stopped = stopped.map(|it| it.name.clone()).collect();
         let dropped = members
             .iter()
             .filter(|it| !it.is_job && !own.contains(&it.name));
@@ -186,6 +204,19 @@ impl<'a> Group<'a> {
                 quote(name)
             )
         }));
+        let uncounted = translation
+            .definitions
+            .iter()
+            .filter(|it| it.get("instances").is_none());
+        let names = uncounted.filter_map(|it| it.get("service")?.as_str());
+        translation
+            .warnings
+            .extend(names.filter(|it| self.stopped.contains(*it)).map(|name| {
+                format!(
+                    "{name} is scaled to 0, and nothing waits for it. `mesos scale {} 1` starts it",
+                    quote(name)
+                )
+            }));
         let new = self.secrets.new_names().into_iter();
         translation
             .summary

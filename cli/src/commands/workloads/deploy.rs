@@ -9,7 +9,7 @@ use scheduler_formats::Definitions;
 use scheduler_formats::status::{Receipt, Status};
 use serde_json::Value;
 
-use super::compose::{ComposeArguments, Group};
+use super::compose::{ComposeArguments, Group, hide_variables};
 use super::disk::Disk;
 use super::rollout::Watch;
 use super::sources::{SourceArguments, Sources, refuse};
@@ -38,7 +38,7 @@ impl Deploy {
         }
         let sources = self.sources.read(&disk).map_err(refuse)?;
         if self.compose.are_given() {
-            return Err("--project-name, --profile, --env-file and --print need a Compose file: name one, or a folder with a compose.yaml".into());
+            return Err("--project-name, --profile, --env-file and --print need a Compose file, with a service below `services`: name one, or a folder with a compose.yaml".into());
         }
         let found = sources.check()?;
         let names = found.workloads.iter().map(|it| it.name.as_str());
@@ -71,12 +71,15 @@ impl Deploy {
         )
         .await?;
         if self.dry_run {
-            return self.follow(scheduler, &sources, &found, trial).await;
+            return self
+                .follow(scheduler, &sources, &found, hide_variables(trial))
+                .await;
         }
         send_uploads(scheduler, &sources, &found).await?;
         secrets.store(scheduler).await?;
         let receipt = submit(scheduler, &sources, &sources.definitions, false).await?;
-        self.follow(scheduler, &sources, &found, receipt).await?;
+        self.follow(scheduler, &sources, &found, hide_variables(receipt))
+            .await?;
         secrets.prune(scheduler).await;
         Ok(())
     }

@@ -231,11 +231,16 @@ fn a_project_is_tried_stored_printed_and_changed() {
     let told = changed + &mesos(0, "show shop") + &mesos(0, "history shop");
     assert!(!told.contains("hunter"), "{told}");
 
-    write("compose.yaml", "services: {db: {image: db}}");
-    assert_has(
-        &mesos(0, "deploy --dry-run compose.yaml"),
-        "`mesos remove shop/Web` removes it",
+    write(
+        "compose.yaml",
+        "services: {db: {image: db, environment: {PASSWORD: hunter4}}}",
     );
+    mesos(0, "scale --no-wait shop/db 0");
+    let tried = mesos(0, "deploy --dry-run compose.yaml");
+    assert_has(&tried, "`mesos remove shop/Web` removes it");
+    assert_has(&tried, "`mesos scale shop/db 1` starts it");
+    assert_has(&tried, "  env.PASSWORD: changed");
+    assert_has(&mesos(1, "status migrate"), "Did you mean 'shop/migrate'?");
 }
 
 #[test]
