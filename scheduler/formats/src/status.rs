@@ -70,6 +70,8 @@ pub struct Status {
     pub is_per_agent: bool,
     /// Whether it is a service that is scaled to 0.
     pub is_stopped: bool,
+    /// The number of a service's instances that have finished.
+    pub finished: usize,
     /// A published port that can't be opened or may not work, with the cause.
     pub port_fault: Option<String>,
     /// The reason why connections in its private network may fail.
@@ -302,6 +304,7 @@ impl Status {
                 || advice.is_some() && !awaits_promotion(workload),
             availability: Availability::of(workload, now),
             crashes: (workload.delay.filter(|it| it.is_crash_loop(now))).map(|it| it.failures),
+            finished: workload.finished_count(),
             is_stopped: workload
                 .spec()
                 .service()

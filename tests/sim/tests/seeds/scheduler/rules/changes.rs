@@ -109,9 +109,7 @@ impl Rule for Changes {
                 .service(workload)
                 .filter(|it| it.layout != Layout::PerAgent)?;
             // Finished instances are not wanted any more.
-            let instances = status["instances"].as_array().into_iter().flatten();
-            let finished = instances.filter(|it| it["state"] == "finished").count();
-            let shown = status["availability"]["wanted"].as_u64()? + finished as u64;
+            let shown = status["availability"]["wanted"].as_u64()? + status["finished"].as_u64()?;
             truth.judges("changes", &[]);
             (shown != count as u64)
                 .then(|| format!("w{workload} has the count {shown} instead of {count}"))
