@@ -141,12 +141,14 @@ pub(crate) fn find<'a>(state: &'a State, path: &[&str]) -> Result<&'a Workload, 
                 Some(". It is a volume: see `mesos volumes`".to_owned())
             }
             None => {
-                let known = state
-                    .workloads
-                    .keys()
-                    .filter(|it| it.kept_volume().is_none());
-                let meant = below_a_team(&name, known.clone())
-                    .or_else(|| similar_name(&name, known).cloned());
+                let known = || {
+                    state
+                        .workloads
+                        .keys()
+                        .filter(|it| it.kept_volume().is_none())
+                };
+                let meant =
+                    below_a_team(&name, known()).or_else(|| similar_name(&name, known()).cloned());
                 meant.map(|it| format!(". Did you mean '{it}'?"))
             }
         };
