@@ -80,13 +80,12 @@ fn current_dir() -> io::Result<PathBuf> {
 
 /// Takes the values out of the lines that show changed variables, because they are often passwords from `.env`.
 pub(super) fn hide_variables(mut receipt: Receipt) -> Receipt {
-    for line in &mut receipt.changes {
-        if let Some((key, _)) = line
-            .split_once(": ")
-            .filter(|it| it.0.starts_with("  env."))
-        {
-            *line = format!("{key}: changed");
-        }
+    let hide = |line: &str| match line.split_once(": ") {
+        Some((key, _)) if key.starts_with("  env.") => format!("{key}: changed"),
+        _ => line.to_owned(),
+    };
+    for change in &mut receipt.changes {
+        *change = change.lines().map(hide).collect::<Vec<_>>().join("\n");
     }
     receipt
 }
