@@ -40,8 +40,8 @@ pub(crate) enum StopReason {
 }
 
 impl StopReason {
-    /// Returns whether the end counts as a failure, and whether the volumes are destroyed. For a job, `Stop` ends the
-    /// whole run, and `Fail` uses up an attempt.
+    /// Returns the instance's new goal, which decides whether the end counts as a failure, and whether the volumes are
+    /// destroyed. For a job, `Stop` ends the whole run, and `Fail` uses up an attempt.
     pub(crate) fn goal(&self) -> Goal {
         match self {
             Self::Unhealthy(_) | Self::LaunchTimeout(_) => Goal::Fail(self.to_string()),

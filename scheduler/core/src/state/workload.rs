@@ -36,9 +36,9 @@ pub struct Workload {
     pub spares: Vec<InstanceId>,
     /// The instances that have finished. Those with volumes are also among the idle [`Self::instances`].
     pub finished: OrdMap<InstanceId, FinishedInstance>,
-    /// The published numbers that the users of a service were given, by the keys of its ports.
+    /// The published port numbers that were given to the workloads which use this service, by the keys of its ports.
     pub used_ports: BTreeMap<String, u16>,
-    /// The numbers that only earlier tasks of its users have.
+    /// The port numbers that only earlier tasks of those workloads have.
     pub former_ports: BTreeMap<u16, FormerPort>,
     /// Whether it was removed. It stays until its tasks have ended and its volumes are destroyed.
     pub is_removed: bool,
@@ -50,7 +50,7 @@ pub struct Workload {
     pub has_started: bool,
     /// The conditions for the rollout of its current version.
     pub gates: Gates,
-    /// The end of each version that was deployed and has one.
+    /// The outcome of each version whose deployment has succeeded, failed or been cancelled.
     pub outcomes: OrdMap<Version, Outcome>,
     /// The latest version that has succeeded.
     pub stable: Option<Version>,
@@ -160,8 +160,8 @@ pub struct Revision {
     /// The user who has asked for it, if that is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub author: Option<String>,
-    /// Whether a team's quota bounds its limits above the requests. It doesn't bound those that release 1.12 has stored,
-    /// which only a right allowed.
+    /// Whether it has limits above its requests, and asks the master to lower them to its team's quota. Limits that
+    /// release 1.12 has stored stay unbounded, since deploying them needed the right to exceed the quota.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_bounded_limits: bool,
 }

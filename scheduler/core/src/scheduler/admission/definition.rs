@@ -1,4 +1,7 @@
 //! Checks the change of one workload, and returns its next version.
+//!
+//! A *configuration* is a `Revision::config`. Versions with the same one keep each other's instances.
+//! `store.workload()` leaves out removed workloads, and `store.workloads` includes them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -62,7 +65,8 @@ impl Admission<'_> {
     /// Gives the same definition a new configuration, which makes all instances outdated.
     pub(super) fn restart(&self, name: &Name, edits: &mut Edits) -> Checked {
         let (workload, version) = (self.store.service(name)?, edits.version);
-        // An earlier version that serves gets a new configuration, too.
+        // An earlier version that serves gets a new configuration, too. It takes the millisecond before this change,
+        // which `Admission::check` has left free.
         let serving = workload.serving();
         if serving.config != workload.current.config {
             let version = version - Duration::from_millis(1);
@@ -70,7 +74,7 @@ impl Admission<'_> {
             edits.renewed.insert(name.clone(), renewed);
         }
         let spec = if workload.is_proxy() {
-            // An earlier release may have defined it.
+            // The stored definition of the proxy may be that of an earlier release.
             proxies::definition(self.store, self.settings, self.ports)
         } else {
             workload.spec().clone()
@@ -104,7 +108,7 @@ impl Admission<'_> {
         let mut next = self.next_version(name, spec, edits)?;
         edits.gates.insert(name.clone(), Gates::default());
         edits.rolled_back.insert(name.clone());
-        // After a restart, two configurations have the same definition.
+        // After a restart, two configurations have the same definition, and `next_version` may have chosen the other.
         let has_finished = workload.finished_with(revision.config).next().is_some();
         if has_finished || workload.tasks().any(|it| it.config == revision.config) {
             next.config = revision.config;
@@ -215,6 +219,7 @@ fn changes_volumes(old: &Workload, task: &Task) -> bool {
     let has_data = old.data_holders().next().is_some();
     let gets_data_back = has_data && !before.is_empty() && !after.is_empty();
     (before != after && (!old.is_removed || gets_data_back))
+        // A task that has only volumes of its group would not mount the data of the old instances.
         || (has_data && task.needs_placeholder())
 }
 
@@ -227,7 +232,7 @@ fn version_with_same_instances<'a>(workload: &'a Workload, spec: &Spec) -> Optio
     Some(revisions.rfind(|it| spec.has_same_instances(&it.spec))?)
 }
 
-/// Returns the gates of a workload's next definition.
+/// Returns the gates of a workload's next definition. A service gets canaries only if it has served before.
 fn gates_of(old: Option<&Workload>, next: &Revision) -> Gates {
     let Some(service) = next.spec.service() else {
         return Gates::of(&next.spec, false);
@@ -236,7 +241,7 @@ fn gates_of(old: Option<&Workload>, next: &Revision) -> Gates {
         let has_worked = it.stable.is_some() || it.stage == Stage::Done;
         (has_worked || it.gates.needs_promotion) && it.count() > 0
     };
-    // As canaries, the instances that an unfinished rollout has left would be too many.
+    // A return to an earlier configuration skips the canaries if more of its instances still run than canaries would.
     let still_serves = |it: &Workload| {
         let own = it.tasks().filter(|it| it.config == next.config);
         let running = own.filter(|it| it.goal == Goal::Run).count();

@@ -1,4 +1,6 @@
 //! The checks of the volumes of groups in a user's request.
+//!
+//! `state/group_volumes.rs` defines the terms *keeper*, *copy* and *sharer*.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +15,7 @@ const KEY: &str = "volumes";
 /// Maximum number of a group's volumes that its definitions name, and of the services and jobs that name any.
 const MAX_PER_GROUP: usize = 200;
 
-/// The tasks of a group's services and jobs after a request, by their names.
+/// The tasks of the services and jobs that use any volume of a group after a request, by their names.
 type Members<'a> = BTreeMap<&'a Name, &'a Task>;
 
 impl Admission<'_> {
@@ -65,6 +67,7 @@ impl Admission<'_> {
             }
         }
         for edited in groups.into_values() {
+            // All edited names are in one group, so any of them finds its workloads.
             let present = edited
                 .first()
                 .into_iter()
@@ -192,6 +195,7 @@ fn names_in(task: &Task) -> BTreeSet<&str> {
     task.group_volumes().map(|it| it.name).collect()
 }
 
+/// Returns the size of a copy in MB, or `None` if its volume was defined without a size.
 fn size_of_copy(keeper: &Workload, copy: &Instance) -> Option<u64> {
     let task = &keeper.spec_of(copy).task;
     let (volume, megabytes) = task.own_volumes().next()?;

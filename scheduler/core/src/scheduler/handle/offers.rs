@@ -151,6 +151,7 @@ impl<'a> RoleOffers<'a> {
                 }
                 Some((_, Ok(Relaunch::VolumesGrown))) => retry_at(turn.now + REVIVE_DELAY, turn),
                 Some((index, Err(shortage))) => _ = placing.shortages.insert(index, shortage),
+                // Its agent has no offer in this batch. The shortage is noted on the first offer, so that users see it.
                 None => _ = placing.shortages.entry(0).or_insert(Shortage::Volume),
             }
             unplaced.push(Launch::Again(instance.id.clone()));
@@ -177,7 +178,8 @@ impl<'a> RoleOffers<'a> {
         demand.launches.splice(..0, unplaced.into_iter().rev());
     }
 
-    /// Returns whether a launch would choose the agent for other sharers too, and lacks a recent list of agents for that.
+    /// Returns whether a launch must wait for a recent list of agents. The first launch with a group's volume decides
+    /// the agent of all workloads that share the volume.
     fn awaits_list(&self, state: &State, workload: &Workload, task: &Task) -> bool {
         let since = workload.waiting.as_ref().map(|it| it.since);
         let is_old = match self.agents.list_state() {
@@ -239,13 +241,15 @@ impl<'a> RoleOffers<'a> {
             count = 0;
         }
 
+        // `placing.spread` takes one closure that reads these two, and another that changes them.
         let (rooms, used) = (RefCell::new(&mut self.rooms), RefCell::new(BTreeSet::new()));
         // Under quota, an agent's offer may be too small only because the master has put the rest into another one.
+        // `None` means that the agent has no offer in this batch.
         let is_quota_limited = |known: &KnownAgent| {
             let index = self.by_agent.get(&known.agent.id)?;
             Some(!used.borrow().contains(index) && !rooms.borrow().get(*index)?.fits(task))
         };
-        // An agent's word on private networks may come after its offer.
+        // An agent may confirm that it can have private networks only after it has made its offer.
         let may_offer_more = |known: &&KnownAgent| {
             is_quota_limited(known) != Some(false) || !known.agent.confirms_network(task)
         };

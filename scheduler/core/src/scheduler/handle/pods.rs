@@ -50,9 +50,10 @@ pub(super) fn phase(pod: &Instance) -> Phase {
     }
 }
 
-/// Gives the last update of a pod the state and message of the container that has caused the end. The containers'
-/// updates come in any order. The update of an instance that is no pod stays as it is.
+/// Gives the last update of a pod the state and message of the container that has caused the end, and gives the
+/// instance that container's task ID. The update of an instance that is no pod stays as it is.
 pub(super) fn explain_end(instance: &mut Instance, mut last: TerminalUpdate) -> TerminalUpdate {
+    // Updates come in any order, and a kill may only follow from another container's failure. The lowest rank wins.
     let rank = |it: &&ContainerTask| match it.task_state() {
         TaskState::TaskFailed | TaskState::TaskError => (0, it.since),
         TaskState::TaskKilled => (2, it.since),

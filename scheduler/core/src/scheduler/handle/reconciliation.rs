@@ -30,7 +30,8 @@ pub(crate) fn repeat_calls(
         let is_unwanted = instance.is_unwanted();
         let is_unconfirmed = store.has_unconfirmed_task(instance);
         let interval = match instance.unreachable_since {
-            // The agent may have returned during the outage. The answer must come before a timeout gives the task up.
+            // An unreachable task's agent may have returned during the scheduler's outage. The master's answer must
+            // come before a timeout gives the task up.
             _ if is_unconfirmed => REPEAT_INTERVAL,
             Some(_) => UNREACHABLE_INTERVAL,
             None if is_unwanted || instance.is_starting() => REPEAT_INTERVAL,

@@ -2,6 +2,8 @@
 //!
 //! The cluster then has tasks and volumes that the state doesn't know. They are listed and left alone. A service starts
 //! nothing in their place, and stops nothing for their sake, until a user has adopted or ended them.
+//!
+//! The *lost state* is the later one that had launched those tasks, and that the restored state has replaced.
 
 use std::time::Duration;
 
@@ -20,7 +22,7 @@ use crate::state::{Instance, Obstacle, Restored, UnknownVolume, Workload, instan
 /// Time for which unknown tasks and volumes are looked for, since their agents may be away at first.
 const SEARCH_TIME: Duration = Duration::from_secs(24 * 3600);
 
-/// Number of an instance's task IDs that are left to a lost state.
+/// Number of task IDs that an instance skips at a relaunch during a restore, since the lost state may have used them.
 const SKIPPED_LAUNCHES: u32 = 100;
 
 /// Returns the number in the ID of an instance's next task. A lost state may have used the next numbers for tasks that
@@ -47,6 +49,7 @@ pub(crate) fn check_before_singletons(
 
 /// Asks the master for all tasks, and about the unknown ones that were found before.
 pub(super) fn look_for_unknown_tasks(store: &mut Store, turn: &mut Turn<'_, '_>) {
+    // `until` is unset only at the start of a search, so moves that begin later are kept.
     if store.restored.as_ref().is_some_and(|it| it.until.is_none()) {
         super::volume_moves::forget_all(store);
     }
@@ -117,7 +120,7 @@ pub(super) fn note_unknown_task(
     is_listed
 }
 
-/// Begins a restore that nobody has announced.
+/// Begins a restore because an unknown task has shown the state to be out of date.
 fn begin(store: &mut Store, turn: &mut Turn<'_, '_>) {
     let mut restored = store.restored.as_deref().cloned().unwrap_or_default();
     (restored.until, restored.absent) = (None, None);
@@ -132,6 +135,7 @@ fn begin(store: &mut Store, turn: &mut Turn<'_, '_>) {
 /// Gives the rollouts that an unknown task holds up their full time again. If it is a later task of a known instance,
 /// counts its launch, so that the next task gets another ID.
 fn update_owners(store: &mut Store, task: &TaskId, now: Timestamp) {
+    // `tasks_of` knows which task IDs belong to a workload, so it gets a list with only this task.
     let mut only = Restored::default();
     only.tasks.insert(task.clone(), AgentId::default());
     for name in store.workloads.clone().keys() {
@@ -212,8 +216,10 @@ pub(super) fn holds_up(store: &Store, service: &Workload) -> bool {
     }
 }
 
-/// Lets a service go on without what holds it up. If that is the tasks of lost agents, and their volumes may have
-/// appeared on a present one, only the tasks are given up. The user then decides about the volumes.
+/// Lets a service start instances in spite of its unknown tasks and volumes.
+///
+/// If it has unknown tasks on inactive agents, and an active agent has an unknown volume that may hold its data, only
+/// those tasks are given up. The service then waits for the user's decision about the volume.
 pub(super) fn abandon(restored: &mut Restored, agents: &Agents, service: &Workload) {
     let paths = service.spec().task.volume_paths();
     let shared = service.spec().task.group_volumes();

@@ -107,9 +107,11 @@ pub(crate) fn orphaned_by(store: &Store, edits: &Edits) -> FailedVersions {
     let is_withdrawn = |name: &&Name| {
         let old = store.workload(name).filter(|it| it.stage != Stage::Done);
         old.is_some_and(|old| match edits.workloads.get(*name) {
-            // A new configuration takes the place of the awaited one, as a fix does.
+            // The edit introduces a new configuration. Unless it is a rollback, the dependents wait for it instead.
             Some(Some(next)) if next.config == next.version => edits.rolled_back.contains(*name),
+            // The edit keeps the awaited configuration, or returns to an earlier one.
             Some(Some(next)) => next.config != old.current.config,
+            // The edit removes the workload.
             _ => true,
         })
     };
@@ -173,7 +175,7 @@ fn revert_change(store: &Store, deployment: &Deployment, action: &Action) -> Opt
     let (name, workload) = (action.name.clone(), store.workload(&action.name)?);
     let may_revert = workload.spec().service()?.rollout.auto_revert && deployment.reverts.is_none();
     match (workload.stage, workload.stable.filter(|_| may_revert)) {
-        // A later request may have set the count.
+        // A later request may have scaled the waiting service. `Revert` keeps that count, and `undo` would not.
         (Stage::Waiting { before, since }, _)
             if before.is_some()
                 && (since < workload.current.version || workload.gates.kept_count.is_some()) =>
@@ -184,6 +186,7 @@ fn revert_change(store: &Store, deployment: &Deployment, action: &Action) -> Opt
         (_, Some(stable)) if differs_from(workload, stable) => {
             Some(Change::Revert(name, Some(stable)))
         }
+        // No version has succeeded yet, so the canaries give way to the one that serves beside them.
         (Stage::Canary { before, .. }, None) if may_revert => {
             Some(Change::Revert(name, Some(before)))
         }
