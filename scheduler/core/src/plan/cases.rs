@@ -10,7 +10,7 @@ use crate::spec::{
     Checker, HealthCheck, HostPort, Job, Port, PortRef, Probe, Spec, Task, Unreachable, Volume,
     VolumeSource,
 };
-use crate::state::{Delay, Health, Restored};
+use crate::state::{Delay, Health, Move, MoveStage, Rebalance, Restored, VolumeCopy, VolumeMove};
 
 const CASES: &str = "
 # Scaling
@@ -61,6 +61,8 @@ and then stops the old one           | count=1              | new draining, new 
 an unreachable one may still serve   | count=1              | new away=10               | AgentAway
 it is replaced after a while         | count=1              | new away=100              | launch
 and given up later                   | count=1              | new away=1000, new        | give up a, done
+rebalancing first adds an instance   | count=1              | new rebalanced            | launch
+and then stops the one that moves    | count=1              | new rebalanced, new       | stop a: Rebalance
 
 # Volumes
 an instance returns to its volumes   | count=1 volumes      | new idle                  | relaunch a
@@ -68,6 +70,9 @@ it stops before its next version     | count=1 volumes      | old               
 it is never given up                 | count=1 volumes      | new away=1000             | AgentAway
 a missing volume is named            | count=1 volumes      | new idle volume-missing   | relaunch a, VolumeMissing
 scaling down keeps the data          | count=1 volumes      | new, new                  | stop b: Surplus, spare b
+nothing starts on it during a copy   | count=1 volumes      | new idle copying          | VolumesMoving
+nor while its group's volumes move   | count=1 site-moves   |                           | VolumesMoving
+nor on another agent than those      | count=1 volumes site | new idle                  | VolumesApart
 
 # Published ports and restores
 requests go to available instances   | count=2 published    | new, new failing          | route a:80
@@ -94,7 +99,7 @@ unless it was killed                 | job volumes runs=1   | new run=1 killing 
 
 /// The words for a workload and its situation.
 const WORDS: &str = "agents back backoff canary concurrent count failures half job per-agent published removed \
-                     resume runs stalled unknown-task volumes waits";
+                     resume runs site site-moves stalled unknown-task volumes waits";
 
 const NOW: Timestamp = Timestamp(100_000_000);
 const OLD: Timestamp = Timestamp(1);
@@ -216,6 +221,17 @@ impl Case {
         for (id, words) in &self.instances {
             let instance = self.instance(id, words);
             workload.instances.insert(id.clone(), instance.into());
+            if parse(words).any(|it| it.0 == "rebalanced") {
+                let current = Some(Move {
+                    instance: id.clone(),
+                    targets: Arc::default(),
+                    reason: String::new(),
+                });
+                workload.rebalance = Some(Rebalance {
+                    since: NOW,
+                    current,
+                });
+            }
         }
         workload
     }
@@ -253,7 +269,9 @@ impl Case {
                 "failing" => failures = 1,
                 "dead" => failures = 3,
                 "run" => it.run = Some(number.into()),
-                "unconfirmed" | "draining" | "misfit" | "unsure" | "volume-missing" => {}
+                "copying" => it.volume_move = Some(copying_to_z().into()),
+                "unconfirmed" | "draining" | "misfit" | "unsure" | "volume-missing"
+                | "rebalanced" => {}
                 _ => panic!("'{word}' does not describe an instance"),
             }
         }
@@ -283,6 +301,7 @@ impl Case {
         let mut restored = Restored::default();
         let task = format!("web.instance-{:036}._app.1", 0);
         restored.tasks.insert(task.into(), "z".into());
+        let holder = self.instance(&"z".into(), "idle");
         let situation = Situation {
             wait: self.has("waits").then(|| Wait::For(Name::fixed("db"))),
             agents: parse(self.words).find_map(|(word, count)| (word == "agents").then_some(count)),
@@ -290,7 +309,13 @@ impl Case {
             unconfirmed: with("unconfirmed").collect(),
             successors: misfits.chain(unsure).collect(),
             volume_obstacles: missing.collect(),
-            site: super::Site::default(),
+            site: Site {
+                holder: self.has("site").then_some(&holder),
+                hold: self
+                    .has("site-moves")
+                    .then(|| Obstacle::VolumesMoving("z".to_owned())),
+                ..Site::default()
+            },
             unknown: Unknown {
                 restored: self.has("unknown-task").then_some(&restored),
                 ..Unknown::default()
@@ -312,6 +337,21 @@ impl Case {
 
     fn has(&self, word: &str) -> bool {
         parse(self.words).any(|it| it.0 == word)
+    }
+}
+
+fn copying_to_z() -> VolumeMove {
+    VolumeMove {
+        id: "1".into(),
+        to: "z".into(),
+        since: NOW,
+        stage: MoveStage::Copying,
+        copy: Some(VolumeCopy {
+            agent: Arc::default(),
+            volumes: BTreeMap::new(),
+            disks: BTreeMap::new(),
+            reserved: None,
+        }),
     }
 }
 
