@@ -8,6 +8,7 @@ use messages::v1::Offer;
 use model::AgentId;
 
 use super::Constraints;
+use crate::plan::StopReason;
 use crate::spec::Count;
 use crate::state::{Agent, Goal, Phase, Revision, Shortage, Workload};
 
@@ -112,19 +113,16 @@ impl<'a> Placing<'a> {
         let mut constraints = Constraints::of(&revision.spec.task);
         let mut loads = BTreeMap::<_, Load>::new();
         for instance in workload.instances.values() {
-            let stays = match instance.volumes.is_empty() {
-                true => {
-                    instance.config == revision.config
-                        && instance.goal == Goal::Run
-                        && instance.phase != Phase::Unreachable
-                        && !workload.is_moving(instance)
-                        && (is_per_agent || !is_draining(&instance.agent.id))
-                }
-                false => {
-                    instance.keeps_volumes()
-                        && !instance.is_abandoned
-                        && revision.spec.task.has_persistent_volumes()
-                }
+            let stays = if instance.volumes.is_empty() {
+                let must_leave_agent = !is_per_agent && is_draining(&instance.agent.id);
+                instance.goal == Goal::Run
+                    && instance.phase != Phase::Unreachable
+                    && StopReason::for_replacing(workload, instance, revision, must_leave_agent)
+                        .is_none()
+            } else {
+                instance.keeps_volumes()
+                    && !instance.is_abandoned
+                    && revision.spec.task.has_persistent_volumes()
             };
             let load = loads.entry(instance.agent.id.clone()).or_default();
             if stays {

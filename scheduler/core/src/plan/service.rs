@@ -115,17 +115,11 @@ impl<'a> Planner<'a, '_> {
             if is_ending(instance) {
                 self.await_end(instance);
             } else if !self.is_written_off(instance) {
-                let must_move = match self.service.count {
-                    // An adoption can leave two instances on one agent.
-                    Count::PerAgent => {
-                        instance.config == self.target.config && !served.insert(&instance.agent.id)
-                    }
-                    Count::Fixed(_) => {
-                        self.situation.draining.contains(&instance.id)
-                            || self.workload.is_moving(instance)
-                    }
-                };
-                let member = self.member(instance, must_move);
+                // An adoption can leave two instances on one agent.
+                let must_leave = self.reason_to_replace(instance).is_some()
+                    || (self.service.count == Count::PerAgent
+                        && !served.insert(&instance.agent.id));
+                let member = self.member(instance, must_leave);
                 self.members.push(member);
             }
         }
@@ -247,8 +241,15 @@ impl<'a> Planner<'a, '_> {
         placed
     }
 
-    fn member(&mut self, instance: &'a Instance, must_move: bool) -> Member<'a> {
-        let is_current = instance.config == self.target.config && !must_move;
+    fn reason_to_replace(&self, instance: &Instance) -> Option<StopReason> {
+        // A drain lowers the count of a per-agent service instead.
+        let must_leave_agent =
+            self.service.count != Count::PerAgent && self.situation.draining.contains(&instance.id);
+        StopReason::for_replacing(self.workload, instance, self.target, must_leave_agent)
+    }
+
+    fn member(&mut self, instance: &'a Instance, must_leave: bool) -> Member<'a> {
+        let is_current = instance.config == self.target.config && !must_leave;
         let (workload, now) = (self.workload, self.situation.now);
         Member::new(instance, workload, is_current, now, &mut self.plan)
     }
@@ -415,12 +416,9 @@ impl<'a> Planner<'a, '_> {
                 _ => available + doubtful <= min_available,
             };
             let instance = member.instance;
-            let reason = match self.service.count {
-                _ if instance.config != self.target.config => StopReason::Outdated,
-                Count::PerAgent => StopReason::Surplus,
-                Count::Fixed(_) if self.workload.is_moving(instance) => StopReason::Rebalance,
-                Count::Fixed(_) => StopReason::Drain,
-            };
+            let reason = self
+                .reason_to_replace(instance)
+                .unwrap_or(StopReason::Surplus);
             if !is_needed && self.has_successor(instance) && self.retire(instance, reason) {
                 available -= usize::from(member.standing == Standing::Available);
                 doubtful -= usize::from(member.is_doubtful);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use crate::state::{Goal, Instance, Phase, Workload};
+use crate::state::{Goal, Instance, Phase, Revision, Workload};
 
 /// The reason for a stop. Users see its text in the log and in events.
 #[derive(Debug, PartialEq, Error)]
@@ -40,6 +40,23 @@ pub(crate) enum StopReason {
 }
 
 impl StopReason {
+    /// Returns why an instance without volumes needs a successor of the version `target`. Placement asks this too, so
+    /// that the instance doesn't keep its own successor off its agent.
+    pub(crate) fn for_replacing(
+        workload: &Workload,
+        instance: &Instance,
+        target: &Revision,
+        must_leave_agent: bool,
+    ) -> Option<Self> {
+        if instance.config != target.config {
+            Some(Self::Outdated)
+        } else if workload.is_moving(instance) {
+            Some(Self::Rebalance)
+        } else {
+            must_leave_agent.then_some(Self::Drain)
+        }
+    }
+
     /// Returns the instance's new goal, which decides whether the end counts as a failure, and whether the volumes are
     /// destroyed. For a job, `Stop` ends the whole run, and `Fail` uses up an attempt.
     pub(crate) fn goal(&self) -> Goal {
@@ -55,10 +72,12 @@ impl StopReason {
 
     /// Returns the time that load balancers get to drop an instance before it is killed.
     pub(crate) fn handover(&self, workload: &Workload, instance: &Instance) -> Duration {
-        let can_wait = matches!(
-            self,
-            Self::Surplus | Self::Outdated | Self::Drain | Self::Rebalance
-        );
+        let can_wait = match self {
+            Self::Surplus | Self::Outdated | Self::Drain | Self::Rebalance => true,
+            Self::Unhealthy(_) | Self::LaunchTimeout(_) | Self::Interrupted => false,
+            Self::VolumesMove | Self::RunMoves | Self::Displaced => false,
+            Self::Removed { .. } | Self::Wiped | Self::Killed | Self::RunKilled => false,
+        };
         let may_serve = instance.phase == Phase::Running
             && instance.is_healthy() != Some(false)
             && (!instance.ports.is_empty() || workload.spec_of(instance).is_member())
