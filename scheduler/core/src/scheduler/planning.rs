@@ -22,13 +22,7 @@ impl Scheduler {
     pub(super) fn end_batch(&mut self, turn: &mut Turn<'_, '_>) {
         self.network_handler().review_unknown();
         self.plan_changed(turn);
-        let has_all_agents = self
-            .session
-            .last_reports_due()
-            .is_some_and(|it| it <= turn.now);
-        if has_all_agents && self.session.has_all_reports(turn.now) {
-            self.ports.narrow_kept(self.store.restored.as_deref());
-        }
+        proxies::narrow_inherited_routes(&self.store, &self.session, &mut self.ports, turn.now);
         proxies::update_service(&mut self.store, &self.settings, &self.ports, turn);
         self.plan_changed(turn);
         let routing = self.ports.take_routing(&self.store);
@@ -138,9 +132,7 @@ impl Scheduler {
             failures: &self.failures,
         };
         let claim_due = claimer.update(&mut self.claims, &plan, turn.now);
-        if !self.claims.contains(name) {
-            store.set_claim_status(name, None);
-        }
+        claims::clear_ended(store, &self.claims, name);
         if let Progress::Failed(reason) = &plan.progress {
             self.deployer().fail_version(workload, reason.clone(), turn);
         }

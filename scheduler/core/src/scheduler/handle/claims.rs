@@ -19,7 +19,7 @@ use crate::scheduler::situation::fit::{Fit, growth};
 use crate::scheduler::situation::site;
 use crate::spec::{HostPort, Operator, Resources, Task};
 use crate::state::{Agent, Obstacle, Revision};
-use crate::{InstanceId, Timestamp};
+use crate::{InstanceId, Name, Timestamp};
 
 /// Time for which a launch waits for ordinary offers. The master keeps the place of an ended task for longer.
 const CLAIM_DELAY: Duration = Duration::from_secs(1);
@@ -273,6 +273,13 @@ pub(crate) fn reported(store: &mut Store, open: &OpenClaims, report: ClaimReport
         if let Some(name) = name.filter(|it| open.contains(it)) {
             store.set_claim_status(&name, Some(status));
         }
+    }
+}
+
+/// Removes the master's last answer from the status of a workload that has no claim any more.
+pub(crate) fn clear_ended(store: &mut Store, open: &OpenClaims, name: &Name) {
+    if !open.contains(name) {
+        store.set_claim_status(name, None);
     }
 }
 

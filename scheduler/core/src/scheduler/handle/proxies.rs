@@ -8,7 +8,7 @@ use crate::placement::Room;
 use crate::proxy::ProxyConfig;
 use crate::scheduler::Turn;
 use crate::scheduler::admission::Edits;
-use crate::scheduler::parts::{Agents, LaunchQueue, Ports, Settings, Store};
+use crate::scheduler::parts::{Agents, LaunchQueue, Ports, Session, Settings, Store};
 use crate::spec::Spec;
 use crate::state::{Phase, Revision, Secret, Workload};
 use crate::{Timestamp, proxy};
@@ -98,6 +98,19 @@ pub(crate) fn record_running(store: &Store, agents: &Agents, ports: &mut Ports, 
         let mut hosts = agents.all_usable().map(|it| &it.agent.host);
         let missing = hosts.find(|it| cannot_start && !served.contains(it));
         ports.set_proxies(proxy, missing.cloned(), store, now);
+    }
+}
+
+/// Lets the proxies drop the addresses of earlier leaders, once the master has reported the tasks of all agents.
+pub(crate) fn narrow_inherited_routes(
+    store: &Store,
+    session: &Session,
+    ports: &mut Ports,
+    now: Timestamp,
+) {
+    let has_all_agents = session.last_reports_due().is_some_and(|it| it <= now);
+    if has_all_agents && session.has_all_reports(now) {
+        ports.narrow_kept(store.restored.as_deref());
     }
 }
 
