@@ -86,11 +86,11 @@ impl Rights {
         for step in Arc::make_mut(&mut part.steps) {
             step.retain(|it| self.sees(&it.name));
         }
-        if let Some((_, Outcome::Failed { reason, .. })) = &mut part.end {
-            let failed = reason.split(':').next().and_then(|it| it.parse().ok());
-            if !failed.is_some_and(|name| self.sees(&name)) {
-                "a service of another group has failed".clone_into(reason);
-            }
+        if let Some((_, outcome)) = &mut part.end
+            && !outcome.failed_service().is_some_and(|it| self.sees(&it))
+            && let Outcome::Failed { reason, .. } = outcome
+        {
+            "a service of another group has failed".clone_into(reason);
         }
         Some(Arc::new(part))
     }

@@ -60,13 +60,23 @@ pub enum Outcome {
     Succeeded,
     /// It has failed.
     Failed {
-        /// The cause, as a sentence that names the service.
+        /// The name of the service, a colon, and the cause.
         reason: String,
         /// The deployment that undoes it.
         reverted_by: Option<DeploymentId>,
     },
     /// A user has cancelled it, or forced another change.
     Cancelled,
+}
+
+impl Outcome {
+    /// Returns the service that has failed. The records have its name only at the start of the reason, before a colon.
+    pub(crate) fn failed_service(&self) -> Option<Name> {
+        let Self::Failed { reason, .. } = self else {
+            return None;
+        };
+        reason.split_once(':')?.0.parse().ok()
+    }
 }
 
 impl Deployment {

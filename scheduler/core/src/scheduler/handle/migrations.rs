@@ -39,12 +39,7 @@ fn former_outcome(workload: &Workload, deployment: &Deployment) -> Option<Outcom
     }
     let is_done = workload.stage == Stage::Done;
     match outcome {
-        // Only the text of those releases names the service that has failed.
-        Some(Outcome::Failed { reason, .. })
-            if reason.starts_with(&format!("{}:", workload.name)) =>
-        {
-            outcome.cloned()
-        }
+        Some(it) if it.failed_service().as_ref() == Some(&workload.name) => outcome.cloned(),
         Some(Outcome::Cancelled) => None,
         _ => is_done.then_some(Outcome::Succeeded),
     }
