@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::has_failed;
+use super::has_unfinished_rollout;
 use super::{Admission, Edits, invalid};
 use crate::name::MAX_NAME_BYTES;
 use crate::request::{Expect, Refusal};
@@ -43,7 +43,8 @@ impl Admission<'_> {
             return Err(Refusal::Stale(name.clone()));
         }
         let next = self.next_version(name, spec, edits)?;
-        let is_new = old.is_none_or(|it| it.current.config != next.config || has_failed(it));
+        let is_new =
+            old.is_none_or(|it| it.current.config != next.config || has_unfinished_rollout(it));
         if is_new || next.spec.runs_on_deploy() {
             edits.gates.insert(name.clone(), gates_of(old, &next));
         }

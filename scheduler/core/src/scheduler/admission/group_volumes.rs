@@ -16,7 +16,7 @@ const KEY: &str = "volumes";
 const MAX_PER_GROUP: usize = 200;
 
 /// The tasks of the services and jobs that use any volume of a group after a request, by their names.
-type Members<'a> = BTreeMap<&'a Name, &'a Task>;
+type Sharers<'a> = BTreeMap<&'a Name, &'a Task>;
 
 impl Admission<'_> {
     /// Returns the mistakes in the names of a workload and of its group's volumes.
@@ -74,19 +74,19 @@ impl Admission<'_> {
                 .flat_map(|it| self.store.neighbours(it));
             let names = present.map(|it| &it.name).chain(edited.iter().copied());
             let tasks = names.filter_map(|it| Some((it, &edits.spec(self.store, it)?.task)));
-            let members: Members<'_> = tasks.filter(|it| it.1.has_group_volumes()).collect();
-            check_counts(&members)?;
+            let sharers: Sharers<'_> = tasks.filter(|it| it.1.has_group_volumes()).collect();
+            check_counts(&sharers)?;
             for name in &edited {
-                self.check_removal(name, &members)?;
-                self.check_sizes(name, &members)?;
+                self.check_removal(name, &sharers)?;
+                self.check_sizes(name, &sharers)?;
             }
-            self.check_agents(&members, edits)?;
+            self.check_agents(&sharers, edits)?;
         }
         Ok(())
     }
 
     /// Refuses to destroy a volume that a definition still names.
-    fn check_removal(&self, name: &Name, members: &Members<'_>) -> Result<(), Refusal> {
+    fn check_removal(&self, name: &Name, sharers: &Sharers<'_>) -> Result<(), Refusal> {
         let Some(volume) = name.kept_volume() else {
             return Ok(());
         };
@@ -94,7 +94,7 @@ impl Admission<'_> {
             task.group_volumes()
                 .any(|it| user.keeper_of(it.name).as_ref() == Some(name))
         };
-        match members.iter().find(is_sharer) {
+        match sharers.iter().find(is_sharer) {
             Some((user, _)) => Err(Refusal::Conflict(format!(
                 "'{user}' uses the volume '{volume}'"
             ))),
@@ -103,8 +103,8 @@ impl Admission<'_> {
     }
 
     /// Refuses a size that differs from another sharer's, or from that of the volume. Mesos can't resize a shared volume.
-    fn check_sizes(&self, name: &Name, members: &Members<'_>) -> Result<(), Refusal> {
-        let volumes = members
+    fn check_sizes(&self, name: &Name, sharers: &Sharers<'_>) -> Result<(), Refusal> {
+        let volumes = sharers
             .get(name)
             .into_iter()
             .flat_map(|it| it.group_volumes());
@@ -123,7 +123,7 @@ impl Admission<'_> {
                     "'{volume}' has {present}, and a volume with a name can't be resized: leave 'size' out, or export \
                      the volume, destroy it, deploy, and import it"
                 )
-            } else if let Some((other, _)) = members
+            } else if let Some((other, _)) = sharers
                 .iter()
                 .find(|it| size_in(it.1).is_some_and(|it| it != size))
             {
@@ -139,8 +139,8 @@ impl Admission<'_> {
     }
 
     /// Refuses a further volume for a workload, if that would connect data on different agents.
-    fn check_agents(&self, members: &Members<'_>, edits: &Edits) -> Result<(), Refusal> {
-        let links: Vec<_> = members
+    fn check_agents(&self, sharers: &Sharers<'_>, edits: &Edits) -> Result<(), Refusal> {
+        let links: Vec<_> = sharers
             .iter()
             .map(|(name, task)| ((*name, *task), names_in(task)))
             .collect();
@@ -181,9 +181,9 @@ impl Admission<'_> {
     }
 }
 
-fn check_counts(members: &Members<'_>) -> Result<(), Refusal> {
-    let volumes: BTreeSet<_> = members.values().flat_map(|it| names_in(it)).collect();
-    if members.len().max(volumes.len()) > MAX_PER_GROUP {
+fn check_counts(sharers: &Sharers<'_>) -> Result<(), Refusal> {
+    let volumes: BTreeSet<_> = sharers.values().flat_map(|it| names_in(it)).collect();
+    if sharers.len().max(volumes.len()) > MAX_PER_GROUP {
         return Err(Refusal::Limit(format!(
             "a group has at most {MAX_PER_GROUP} volumes with names, and as many services and jobs that use them"
         )));

@@ -101,7 +101,8 @@ impl Admission<'_> {
             both.is_some_and(|(old, new)| old.spec == new.spec && old.config == new.config);
         // Deploying a version again that has failed is a new attempt, for which others wait.
         let is_rollback = edits.rolled_back.contains(&name);
-        let is_repeated = |it| has_failed(it) || on_deploy::needs_new_version(it, is_rollback);
+        let is_repeated =
+            |it| has_unfinished_rollout(it) || on_deploy::needs_new_version(it, is_rollback);
         if !is_same || workload.is_some_and(is_repeated) {
             edits.workloads.insert(name, next);
         }
@@ -132,6 +133,6 @@ pub(crate) fn invalid(name: &Name, path: &str, message: impl Into<String>) -> Re
 }
 
 /// Returns whether the deployment of a workload has ended before its rollout.
-fn has_failed(workload: &Workload) -> bool {
+fn has_unfinished_rollout(workload: &Workload) -> bool {
     workload.deployment.is_none() && workload.stage != Stage::Done
 }

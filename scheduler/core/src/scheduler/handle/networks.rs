@@ -12,7 +12,7 @@ use group_network::{HostName, List, Report, Subnet};
 use model::{AgentId, TaskId};
 
 use crate::scheduler::Turn;
-use crate::scheduler::parts::{Agents, ListState, Place, Presence, Routers, Session, Store};
+use crate::scheduler::parts::{Agents, ListState, Presence, RouterAgent, Routers, Session, Store};
 use crate::spec::stable_hash;
 use crate::state::{Contents, GroupNetwork, NetworkFault, Phase, Workload};
 use crate::{Name, Timestamp};
@@ -30,8 +30,8 @@ impl NetworkHandler<'_> {
     /// Finds the agents of the stored networks, for a new leader.
     pub(crate) fn resume(&mut self, now: Timestamp) {
         for (group, network) in &self.store.networks {
-            let places = self.places(group, network);
-            self.routers.set_list(group, &network.list, places, now);
+            let agents = self.agents_of(group, network);
+            self.routers.set_list(group, &network.list, agents, now);
             self.routers.mark_stale(group);
         }
     }
@@ -133,11 +133,11 @@ impl NetworkHandler<'_> {
         if contents.tasks.is_empty() && network.list.subnet != self.subnet {
             network = GroupNetwork::new(self.subnet, network.list.port);
         }
-        let places = self.places(group, &network);
-        contents.keys = self.routers.keys(places.keys());
+        let agents = self.agents_of(group, &network);
+        contents.keys = self.routers.keys(agents.keys());
         network.set_contents(contents);
         let lost = self.without_address(group, &network);
-        self.routers.set_list(group, &network.list, places, now);
+        self.routers.set_list(group, &network.list, agents, now);
         self.routers.update_fault(group, network.list.port, lost);
         self.store.put_network(group, network);
     }
@@ -230,7 +230,7 @@ impl NetworkHandler<'_> {
     }
 
     /// Returns the agents that need a group's list.
-    fn places(&self, group: &Name, network: &GroupNetwork) -> BTreeMap<SocketAddr, Place> {
+    fn agents_of(&self, group: &Name, network: &GroupNetwork) -> BTreeMap<SocketAddr, RouterAgent> {
         // An agent keeps the list while its machine has an unknown member, also before the master has reported that.
         let unknown = network
             .members()
@@ -238,10 +238,10 @@ impl NetworkHandler<'_> {
         let machines: BTreeSet<IpAddr> = unknown.map(|it| it.1).collect();
         let kept = self
             .routers
-            .places(group)
+            .agents_of(group)
             .filter(|(it, _)| machines.contains(&it.ip()));
         let holders = (machines.iter()).flat_map(|it| self.routers.holders_on(*it, group));
-        let kept = kept.map(|(_, place)| &place.agent).chain(holders);
+        let kept = kept.map(|(_, router)| &router.agent).chain(holders);
         let agent_of = |task: &TaskId| {
             self.agents
                 .get(self.store.restored.as_ref()?.tasks.get(task)?)
@@ -259,22 +259,22 @@ impl NetworkHandler<'_> {
             .members_of(group)
             .flat_map(Workload::member_tasks);
         let of_known = instances.map(|it| (&it.agent, it.phase != Phase::Unreachable));
-        let mut places = BTreeMap::<_, Place>::new();
+        let mut agents = BTreeMap::<_, RouterAgent>::new();
         for (agent, is_reachable) in of_unknown.chain(of_known) {
             if let Some(address) = agent.daemon()
-                && !places.get(&address).is_some_and(|it| it.is_reachable)
+                && !agents.get(&address).is_some_and(|it| it.is_reachable)
             {
                 let agent = Arc::clone(agent);
-                places.insert(
+                agents.insert(
                     address,
-                    Place {
+                    RouterAgent {
                         agent,
                         is_reachable,
                     },
                 );
             }
         }
-        places
+        agents
     }
 
     /// Returns a host name or a task of the group that its list lacks.

@@ -26,7 +26,7 @@ pub(crate) use known_agent::{KnownAgent, Presence};
 pub(crate) use launch_queue::{Demand, LaunchQueue};
 pub(crate) use plan_queue::PlanQueue;
 pub(crate) use ports::Ports;
-pub(crate) use routers::{Place, Routers};
+pub(crate) use routers::{RouterAgent, Routers};
 pub(crate) use session::{REPORT_TIME, Session};
 pub(crate) use settings::Settings;
 pub(crate) use store::Store;

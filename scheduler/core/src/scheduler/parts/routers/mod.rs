@@ -50,7 +50,7 @@ pub(crate) struct Routers {
 /// The agents of one network.
 #[derive(Debug, Clone, Default)]
 struct Routed {
-    agents: BTreeMap<SocketAddr, Place>,
+    agents: BTreeMap<SocketAddr, RouterAgent>,
     fault: Option<NetworkFault>,
     /// The last time at which a silent agent answered again, or was no longer awaited.
     recovered: Timestamp,
@@ -58,7 +58,7 @@ struct Routed {
 
 /// An agent that has members of a network.
 #[derive(Debug, Clone)]
-pub(crate) struct Place {
+pub(crate) struct RouterAgent {
     pub(crate) agent: Arc<Agent>,
     /// Whether the master reaches the agent. No rollout waits for an unreachable one.
     pub(crate) is_reachable: bool,
@@ -126,10 +126,10 @@ impl Routers {
     }
 
     /// Iterates over the agents that have got a group's list.
-    pub(crate) fn places(
+    pub(crate) fn agents_of(
         &self,
         group: &Name,
-    ) -> impl Iterator<Item = (&SocketAddr, &Place)> + use<'_> {
+    ) -> impl Iterator<Item = (&SocketAddr, &RouterAgent)> + use<'_> {
         let routed = self.networks.get(group);
         routed.into_iter().flat_map(|it| &it.agents)
     }
@@ -139,21 +139,22 @@ impl Routers {
         &mut self,
         group: &Name,
         list: &Arc<List>,
-        agents: BTreeMap<SocketAddr, Place>,
+        agents: BTreeMap<SocketAddr, RouterAgent>,
         now: Timestamp,
     ) {
         let Ok(name) = group.network_name() else {
             return;
         };
-        for (address, place) in &agents {
+        for (address, router) in &agents {
             let link = self.links.entry(*address);
-            let link = link.or_insert_with(|| Link::new(&place.agent));
+            let link = link.or_insert_with(|| Link::new(&router.agent));
             link.want(&name, Some(list));
             self.due.insert(*address);
         }
         let routed = self.networks.entry(group.clone()).or_default();
         let before = mem::replace(&mut routed.agents, agents);
-        let reach = |(address, place): (&SocketAddr, &Place)| (*address, place.is_reachable);
+        let reach =
+            |(address, router): (&SocketAddr, &RouterAgent)| (*address, router.is_reachable);
         if !before.iter().map(reach).eq(routed.agents.iter().map(reach)) {
             self.changes.insert(Changed::Routers(group.clone()));
         }
@@ -161,12 +162,13 @@ impl Routers {
             let Some(link) = self.links.get_mut(&address) else {
                 continue;
             };
-            let place = routed.agents.get(&address);
-            if place.is_none() {
+            let router = routed.agents.get(&address);
+            if router.is_none() {
                 link.want(&name, None);
                 self.due.insert(address);
             }
-            if link.is_silent() && former.is_reachable && !place.is_some_and(|it| it.is_reachable) {
+            if link.is_silent() && former.is_reachable && !router.is_some_and(|it| it.is_reachable)
+            {
                 routed.recovered = now;
             }
         }
@@ -262,8 +264,8 @@ impl Routers {
         &'a self,
         routed: &'a Routed,
     ) -> impl Iterator<Item = (IpAddr, &'a str, &'a Link)> {
-        let places = routed.agents.iter().filter(|(_, it)| it.is_reachable);
-        places.filter_map(|(at, it)| Some((at.ip(), &*it.agent.host, self.links.get(at)?)))
+        let agents = routed.agents.iter().filter(|(_, it)| it.is_reachable);
+        agents.filter_map(|(at, it)| Some((at.ip(), &*it.agent.host, self.links.get(at)?)))
     }
 
     /// Records the first fault that a group's agents report, or else `other`.
