@@ -53,6 +53,8 @@ impl<'a> Member<'a> {
         };
         let is_doubtful = match (standing, instance.started) {
             (Standing::Unreachable | Standing::Failing, _) => true,
+            // It only lacks uptime. To a new leader whose clock is behind, all instances look that young.
+            (Standing::Unproven, _) if !is_current && proven.is_some() => true,
             (Standing::Unproven, Some(started)) if !is_current => {
                 instance.health.iter().any(|it| it.alive.is_none())
                     && !plan.has_come(started + FIRST_RESULT_TIME, now)
