@@ -14,7 +14,7 @@ use scheduler_core::spec::{
 use scheduler_core::state::{Obstacle, RunResult};
 
 use crate::cluster::{Cluster, START, job, name, put, service};
-use crate::gates::force;
+use crate::gates::{force, launches, task_of};
 use crate::jobs::{each_minute, results};
 use crate::publishing::{serve, server};
 use crate::restored::{adopt_tasks, singleton};
@@ -546,4 +546,53 @@ fn a_lost_launch_is_repeated_if_its_unreachable_agent_has_returned_during_an_out
     cluster.restart_after(Duration::from_secs(60));
     cluster.pass(60);
     assert_eq!(results(cluster, "job"), [RunResult::Succeeded]);
+}
+
+// Seed 507779.
+#[test]
+fn a_drain_keeps_the_instances_that_look_new_to_a_leader_whose_clock_is_behind() {
+    let cluster = &mut Cluster::new(2);
+    let spec = service("web", 2, |it| {
+        it.rollout.min_uptime = Duration::from_secs(5)
+    });
+    cluster.deploy(put("web", spec));
+    cluster.now = cluster.now - Duration::from_secs(3600);
+    cluster.restart_after(Duration::from_secs(1));
+    cluster.withheld.insert("a1".to_owned());
+    cluster.request(Request::Evacuate("a0".into())).unwrap();
+    cluster.pass(10);
+    assert_eq!(cluster.agents(), ["a0", "a1"]);
+    cluster.withheld.clear();
+    cluster.pass(20);
+    assert_eq!(cluster.agents(), ["a1", "a1"]);
+}
+
+// Seed 506944.
+#[test]
+fn a_return_to_the_serving_version_restarts_nothing_even_if_no_task_of_it_runs() {
+    let web = |command| {
+        put(
+            "web",
+            service(command, 1, |it| it.dependencies.push(name("db"))),
+        )
+    };
+    let db = |command| {
+        put(
+            "db",
+            service(command, 1, |it| {
+                it.rollout.min_uptime = Duration::from_secs(20)
+            }),
+        )
+    };
+    let cluster = &mut Cluster::new(1);
+    force(cluster, vec![db("db1"), web("v1")]);
+    cluster.pass(60);
+    cluster.withheld.insert("a0".to_owned());
+    force(cluster, vec![db("db2"), web("v2")]);
+    cluster.end(&task_of(cluster, "v1"), TaskState::TaskFailed);
+    force(cluster, vec![Change::Revert(name("web"), None)]);
+    cluster.withheld.clear();
+    cluster.pass(120);
+    let launched = launches(cluster).into_iter().filter(|it| *it == "v1");
+    assert_eq!((launched.count(), cluster.count("v1")), (2, 1));
 }

@@ -224,11 +224,13 @@ fn changes_volumes(old: &Workload, task: &Task) -> bool {
         || (has_data && task.needs_placeholder())
 }
 
-/// Returns the latest version that is current, runs or has finished, and whose instances suit `spec`.
+/// Returns the latest version that is current, serves, runs or has finished, and whose instances suit `spec`.
 fn version_with_same_instances<'a>(workload: &'a Workload, spec: &Spec) -> Option<&'a Revision> {
     let running = workload.tasks().map(|it| it.version);
     let running = running.chain(workload.finished.values().map(|it| it.version));
-    let versions: BTreeSet<_> = running.chain([workload.current.version]).collect();
+    let versions: BTreeSet<_> = running
+        .chain([workload.current.version, workload.serving().version])
+        .collect();
     let mut revisions = versions.iter().filter_map(|it| workload.revisions.get(it));
     Some(revisions.rfind(|it| spec.has_same_instances(&it.spec))?)
 }
