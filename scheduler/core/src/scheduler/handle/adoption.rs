@@ -213,7 +213,8 @@ impl Adopter<'_> {
             let task = &first.id;
             if self.workload.is_proxy() {
                 format!(
-                    "task {task} has a key that the restored state lacks. End it with `mesos kill`, and a new one starts"
+                    "task {task} has a key that the restored state lacks. First adopt the services' tasks, which a new \
+                     proxy would not know. Then end it with `mesos kill`, and a new one starts"
                 )
             } else {
                 format!(
