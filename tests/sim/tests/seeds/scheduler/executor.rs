@@ -237,13 +237,13 @@ impl Executor {
             return self.say(TaskState::TaskFailed, context);
         }
         self.say(TaskState::TaskRunning, context);
+        let kill = self.site.clone().await_kill((&task.task_id).into());
+        context.run(kill, |executor, (), context| executor.terminate(context));
         let Some(program) = facts::program(task) else {
             let started = Fact::ProxyStarted((&task.task_id).into(), self.agent);
             self.observer.note(Event::Fact(started));
             let server = spawn_local(proxy::run(task.clone(), self.observer.clone()));
             (self.server, self.is_proxy) = (Some(server.abort_handle()), true);
-            let kill = self.site.clone().await_kill((&task.task_id).into());
-            context.run(kill, |executor, (), context| executor.terminate(context));
             return;
         };
         if matches!(program.flaw, Flaw::Crashes | Flaw::TooLarge) {

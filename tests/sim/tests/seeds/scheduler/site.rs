@@ -1,7 +1,7 @@
 //! State that the hosts of a cluster with schedulers share: the running schedulers, and the ailments of
 //! machines and tasks.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use scheduler_core::state::{State, Workload};
 use scheduler_core::{Name, Timestamp, Version};
 use scheduler_formats::status::Status;
 use simulator::parts::Launch;
-use tokio::sync::watch;
+use tokio::sync::Notify;
 use turmoil::Sim;
 
 use super::facts::Fact;
@@ -31,8 +31,6 @@ use crate::observer::Observer;
 pub struct Site {
     pub plan: Arc<Plan>,
     shared: Arc<Mutex<Shared>>,
-    /// The proxies that the operator has killed.
-    killed: watch::Sender<BTreeSet<TaskId>>,
 }
 
 #[derive(Default)]
@@ -53,6 +51,8 @@ struct Shared {
     routers: u64,
     /// The tasks that have passed a check.
     patients: BTreeMap<TaskId, Patient>,
+    /// Signals the operator's kill to each task.
+    kills: BTreeMap<TaskId, Arc<Notify>>,
 }
 
 /// The process of a scheduler.
@@ -91,7 +91,6 @@ impl Site {
         Self {
             plan: Arc::new(plan),
             shared: Arc::default(),
-            killed: watch::Sender::default(),
         }
     }
 
@@ -238,17 +237,14 @@ impl Site {
         matches!(health, Health::Well | Health::Recovering)
     }
 
-    /// Ends a proxy without the scheduler, as `mesos kill` does.
+    /// Ends a task without the scheduler, as `mesos kill` does.
     pub fn kill(&self, task: TaskId) {
-        self.killed.send_modify(|it| _ = it.insert(task));
+        self.shared().kills.entry(task).or_default().notify_one();
     }
 
     pub async fn await_kill(self, task: TaskId) {
-        let _ = self
-            .killed
-            .subscribe()
-            .wait_for(|it| it.contains(&task))
-            .await;
+        let kill = Arc::clone(self.shared().kills.entry(task).or_default());
+        kill.notified().await;
     }
 
     /// Forgets a task that has ended.

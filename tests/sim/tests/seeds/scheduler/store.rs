@@ -1,7 +1,7 @@
 //! The simulated disk of a single scheduler, and the writes that end a leader with any store.
 
 use std::future::ready;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use messages::v1::MasterInfo;
@@ -39,6 +39,8 @@ struct Contents {
     records: Records,
     /// The records of the leader's store, whichever that is.
     latest: Records,
+    /// That store. An earlier leader may still try to write.
+    leader: Option<Weak<dyn Store>>,
     /// The operator's copy, until it has replaced the state.
     export: Option<Records>,
     /// The records that the next leader finds in place of its own.
@@ -58,6 +60,7 @@ impl Disk {
         let contents = Contents {
             records: Records::new(),
             latest: Records::new(),
+            leader: None,
             export: None,
             older: None,
             rng: StdRng::seed_from_u64(plan.cluster.seed),
@@ -152,6 +155,19 @@ impl Disk {
         Some(())
     }
 
+    fn copy_if_leading(&self, store: &Arc<dyn Store>, writes: &[Write]) {
+        let contents = &mut *self.contents();
+        if contents
+            .leader
+            .as_ref()
+            .is_some_and(|it| it.ptr_eq(&Arc::downgrade(store)))
+        {
+            for write in writes.to_vec() {
+                write.apply_to(&mut contents.latest);
+            }
+        }
+    }
+
     /// Counts a write. If it is fatal, returns whether it has an effect.
     fn count_write(&self) -> Option<bool> {
         let contents = &mut *self.contents();
@@ -202,6 +218,7 @@ impl Store for FaultyStore {
                 disk.contents().export = None;
             }
             disk.contents().latest = records.clone();
+            disk.contents().leader = Some(Arc::downgrade(&store));
             disk.observer.note(Event::Fact(Fact::TookOver));
             Ok(records)
         })
@@ -217,9 +234,7 @@ impl Store for FaultyStore {
         }
         disk.seams.pass(Seam::Records(&mut writes));
         let Some(has_effect) = disk.count_write() else {
-            for write in writes.clone() {
-                write.apply_to(&mut disk.contents().latest);
-            }
+            disk.copy_if_leading(store, &writes);
             return disk.timed(store.commit(writes));
         };
         disk.observer.note(Event::Fact(Fact::FailedWrite));
