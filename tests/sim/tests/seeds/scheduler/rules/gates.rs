@@ -8,7 +8,7 @@ use super::Rule;
 use super::doubt::is_groundless;
 use crate::events::Event;
 use crate::scheduler::facts::{Change, Fact};
-use crate::scheduler::truth::{Task, Truth};
+use crate::scheduler::truth::{Task, Truth, Wish};
 use crate::scheduler::workloads::Program;
 
 #[derive(Default)]
@@ -43,13 +43,23 @@ impl Gates {
     /// Returns whether a program was only ever deployed beside a version that serves, and has not
     /// been promoted.
     fn is_on_trial(&self, program: Program, truth: &Truth) -> bool {
+        self.was_on_trial_at(|it| it.asked, program, truth)
+    }
+
+    /// Returns the same if the scheduler has handled each request at the time that `handled` gives.
+    fn was_on_trial_at(
+        &self,
+        handled: fn(&Wish) -> Duration,
+        program: Program,
+        truth: &Truth,
+    ) -> bool {
         let workload = program.workload;
         let (wishes, established) = (&truth.wishes[workload], self.established.get(&workload));
         let has_canary = |index: usize| {
             let removal = wishes[..index].iter().rfind(|it| it.count.is_none());
             let since = removal.map_or(Some(Duration::ZERO), |it| it.answered);
             let is_between =
-                |at: &Duration| since.is_some_and(|it| it < *at) && *at < wishes[index].asked;
+                |at: &Duration| since.is_some_and(|it| it < *at) && *at < handled(&wishes[index]);
             let mut counts = wishes[index.saturating_sub(1)..=index].iter();
             established.into_iter().flatten().any(is_between) && counts.all(|it| it.count > Some(0))
         };
@@ -113,7 +123,14 @@ impl Gates {
         let is_in_force = wishes.all(|it| {
             matches!(it.change, Change::Scale(_)) || it.program().is_some_and(is_own_or_on_trial)
         });
-        let excuses = [(!is_in_force, "the stop may follow another request")];
+        let answered = |it: &Wish| it.answered.unwrap_or(Duration::MAX);
+        let excuses = [
+            (!is_in_force, "the stop may follow another request"),
+            (
+                self.was_on_trial_at(answered, program, truth),
+                "its request met the success of the version before, so it may be a canary",
+            ),
+        ];
         let is_alike = |it: &Task| it.launch.program == program;
         (is_serving && is_groundless("gates", victim, is_alike, &excuses, truth)).then(|| {
             let (task, rest) = (&victim.launch.task, truth.describe(workload));

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::Rule;
 use crate::events::Event;
 use crate::scheduler::facts::{Fact, Launch};
-use crate::scheduler::truth::{Task, Truth};
+use crate::scheduler::truth::{Task, Truth, Wish};
 
 const OUT_OF_REACH: &str = "the unknown task was sick or out of reach";
 
@@ -66,7 +66,7 @@ impl Restores {
 
     fn check_launch(&self, launch: &Launch, truth: &Truth) -> Option<String> {
         let (workload, restored) = (launch.program.workload, truth.restored?);
-        let has_canaries = truth.service(workload)?.canary > 0;
+        let canaries = truth.service(workload)?.canary;
         // The operator scales a service up if that is the advice for an adoption.
         let allowed = self
             .counts
@@ -89,10 +89,22 @@ impl Restores {
                         .is_none_or(|back| back > it.sent))
         };
         // The restored state's own canaries run beside all instances of its version.
-        let is_canary = |it: &Task| has_canaries && it.sent > restored;
+        let is_canary = |it: &Task| canaries > 0 && it.sent > restored;
         let is_other_version = |it: &Task| {
             it.launch.program != launch.program && (is_replaced(it, truth) || is_canary(it))
         };
+        // So do the tasks of a version that is deployed again, if they are few enough to be adopted as its canaries.
+        let mut again = truth.wishes[workload]
+            .iter()
+            .filter(|it| it.asked > restored)
+            .filter_map(Wish::program);
+        let again = again.next_back().filter(|it| *it != launch.program);
+        let is_again = |it: &Task| Some(it.launch.program) == again;
+        let may_be_canaries = tasks
+            .iter()
+            .filter(|it| is_again(it) && !is_missing(it))
+            .count()
+            <= canaries;
         let excuses = [
             (
                 allowed.is_none(),
@@ -105,6 +117,11 @@ impl Restores {
             (
                 fits_without(&|it| is_missing(it) || is_other_version(it)),
                 "a launch may belong to a rollout",
+            ),
+            (
+                may_be_canaries
+                    && fits_without(&|it| is_missing(it) || is_other_version(it) || is_again(it)),
+                "unknown tasks may have been adopted as canaries",
             ),
         ];
         (truth.judges("restores", &excuses) && is_excess).then(|| {
