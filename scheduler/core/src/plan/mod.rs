@@ -165,8 +165,6 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
     let at_site = situation.site.admit(workload, &mut own);
     let moving = withhold_moving(workload, &mut own.launch);
     let (launch, unknown) = situation.unknown.admit(workload, own.launch);
-    let awaits_reports = unknown.is_some() || situation.unknown.concerns(workload);
-    let reports_due = situation.unknown.reports_due.filter(|_| awaits_reports);
     let obstacle = |it: &Instance| situation.volume_obstacles.get(&it.id).cloned();
     let at_volumes = on_volumes(workload, &launch).find_map(obstacle);
     // Whoever waits for the deployment will connect next.
@@ -187,17 +185,20 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
         _ if is_unserved => (None, Progress::Ongoing),
         _ => (None, own.progress),
     };
+    let watches_cluster = own.watches_cluster
+        || !launch.is_empty()
+        || workload.rebalance.is_some()
+        || situation.unknown.has_tasks_of(workload)
+        // An instance that stops on its volumes claims what its successor needs.
+        || workload.tasks().any(|it| it.keeps_volumes() && it.run.is_none() && it.config != workload.serving().config)
+        // A copy of a group's volume is discarded when its last task has ended.
+        || (workload.is_keeper() && workload.instances.values().any(|it| it.goal == Goal::Wipe))
+        || routes.contested.is_some()
+        || (workload.canary().is_some() && !routes.is_empty())
+        || (in_cluster.as_ref()).is_some_and(|it| *it != Obstacle::Promotion);
+    let reports_due = situation.unknown.reports_due.filter(|_| watches_cluster);
     Plan {
-        watches_cluster: own.watches_cluster
-            || !launch.is_empty()
-            || workload.rebalance.is_some()
-            // An instance that stops on its volumes claims what its successor needs.
-            || workload.tasks().any(|it| it.keeps_volumes() && it.run.is_none() && it.config != workload.serving().config)
-            // A copy of a group's volume is discarded when its last task has ended.
-            || (workload.is_keeper() && workload.instances.values().any(|it| it.goal == Goal::Wipe))
-            || routes.contested.is_some()
-            || (workload.canary().is_some() && !routes.is_empty())
-            || (in_cluster.as_ref()).is_some_and(|it| *it != Obstacle::Promotion),
+        watches_cluster,
         launch,
         obstacle: dependency.or(in_cluster),
         port_fault: routes.fault(&situation.ports.used),

@@ -23,8 +23,12 @@ pub(crate) struct Unknown<'a> {
 impl Unknown<'_> {
     /// Returns whether a workload has, or may have, unknown tasks.
     pub(crate) fn concerns(&self, workload: &Workload) -> bool {
-        let has_tasks = |it: &Restored| it.tasks_of(&workload.name).next().is_some();
-        self.is_early || self.restored.is_some_and(has_tasks)
+        self.is_early || self.has_tasks_of(workload)
+    }
+
+    pub(super) fn has_tasks_of(&self, workload: &Workload) -> bool {
+        self.restored
+            .is_some_and(|it| it.tasks_of(&workload.name).next().is_some())
     }
 
     /// Returns the launches that may go ahead, and the reason why something waits.
