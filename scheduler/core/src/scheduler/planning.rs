@@ -42,7 +42,12 @@ impl Scheduler {
             let (needs_all, idle_roles) = (self.needs().all_offers(), self.idle_roles());
             let call = self.launch_queue.request_offers(needs_all, idle_roles);
             if let Some(Effect::Revive) = call {
-                restore::check_before_singletons(&mut self.session, &self.launch_queue, turn);
+                restore::check_before_offers(
+                    &self.store,
+                    &mut self.session,
+                    &self.launch_queue,
+                    turn,
+                );
             }
             turn.effects.extend(call);
         }

@@ -37,7 +37,7 @@ pub use instance::{Agent, ContainerTask, Disk, Goal, Health, Instance, Phase};
 pub(crate) use network::Contents;
 pub use network::{GroupNetwork, NetworkFault, NetworkSupport};
 pub use restored::{Restored, UnknownVolume};
-pub(crate) use restored::{instance_of, instance_prefix};
+pub(crate) use restored::{instance_of, instance_prefix, job_and_run_of};
 pub use runs::{FinishedRun, Run, RunResult, Runs};
 pub use uptime::Uptime;
 pub use volume_move::{MoveStage, VolumeCopy, VolumeMove};

@@ -74,11 +74,8 @@ impl Restored {
             from.take_while(move |(id, _)| id.as_str().starts_with(&prefix))
         };
         let job = name.as_str().replace('/', ":");
-        let is_attempt = move |(id, _): &(&TaskId, &AgentId)| {
-            let rest = id.as_str().splitn(4, ':').nth(3);
-            rest.and_then(|it| it.rsplit_once(':'))
-                .is_some_and(|it| it.0 == job)
-        };
+        let is_attempt =
+            move |(id, _): &(&TaskId, &AgentId)| job_and_run_of(id).is_some_and(|it| it.0 == job);
         let instances = starting_with(instance_prefix(name));
         instances.chain(starting_with("ct:".to_owned()).filter(is_attempt))
     }
@@ -116,6 +113,11 @@ impl State {
 /// Returns the beginning of the IDs of a service's instances. Task IDs can't have slashes.
 pub(crate) fn instance_prefix(name: &Name) -> String {
     format!("{}.instance-", name.as_str().replace('/', "_"))
+}
+
+/// Returns the last two parts of an attempt's ID: its job's name with colons for slashes, and the number of its run.
+pub(crate) fn job_and_run_of(task: &TaskId) -> Option<(&str, &str)> {
+    task.as_str().splitn(4, ':').nth(3)?.rsplit_once(':')
 }
 
 /// Returns the instance of a service's task, and the number of the task in it.

@@ -596,3 +596,50 @@ fn a_return_to_the_serving_version_restarts_nothing_even_if_no_task_of_it_runs()
     let launched = launches(cluster).into_iter().filter(|it| *it == "v1");
     assert_eq!((launched.count(), cluster.count("v1")), (2, 1));
 }
+
+// Seed 511231. The audit after each step found a plan that wanted a timer, and had not been made again.
+#[test]
+fn an_idle_job_needs_no_timer_when_an_agent_returns_before_the_first_report() {
+    let cluster = &mut Cluster::new(2);
+    cluster
+        .change(vec![put("job", job("work", Job::default()))])
+        .unwrap();
+    let export = cluster.records.clone();
+    cluster.away.insert("a1".to_owned());
+    cluster.loses_questions = true;
+    restore(cluster, export);
+    cluster.pass(200);
+    cluster.away.clear();
+    cluster.pass(10);
+    let restored = cluster.scheduler.state().restored.as_ref().unwrap();
+    assert_eq!(restored.absent_hosts().count(), 0);
+}
+
+// Seeds 510785 and 519422.
+#[test]
+fn the_first_launch_waits_for_the_tasks_of_agents_that_have_returned_to_a_new_master() {
+    let cluster = &mut Cluster::new(1);
+    let older = cluster.records.clone();
+    cluster.deploy(put("web", service("web", 1, |_| {})));
+    cluster.records = older;
+    cluster.away.insert("a0".to_owned());
+    cluster.restart_after(Duration::from_secs(60));
+    cluster.pass(1);
+    cluster.away.clear();
+    cluster.start(put("web", service("web", 1, |_| {})));
+    cluster.pass(60);
+    assert_eq!(cluster.launched.len(), 1);
+}
+
+// Seed 522538.
+#[test]
+fn an_older_state_is_noticed_by_a_later_run_after_the_clock_was_set_back() {
+    let cluster = &mut Cluster::new(1);
+    start(cluster, job("work", Job::default()));
+    cluster.now = cluster.now - Duration::from_secs(3600);
+    cluster.pass(1);
+    let older = cluster.records.clone();
+    start(cluster, job("long", Job::default()));
+    put_back(cluster, older);
+    assert_eq!(cluster.count("long"), 1);
+}

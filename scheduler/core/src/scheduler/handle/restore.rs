@@ -32,9 +32,11 @@ pub(super) fn next_launch_number(store: &Store, instance: &Instance) -> u32 {
     instance.launches + 1 + if may_be_used { SKIPPED_LAUNCHES } else { 0 }
 }
 
-/// Asks for all tasks before offers are requested for a singleton. Agents may have returned since the subscription, with a
-/// task that shows the state to be out of date. The master reports that task before it makes the offers.
-pub(crate) fn check_before_singletons(
+/// Asks for all tasks before offers are requested for a singleton, or for this leader's first launch while agents return
+/// to a new master. An agent may have brought a task that shows the state to be out of date. The master reports that
+/// task before it makes the offers.
+pub(crate) fn check_before_offers(
+    store: &Store,
     session: &mut Session,
     queue: &LaunchQueue,
     turn: &mut Turn<'_, '_>,
@@ -42,7 +44,8 @@ pub(crate) fn check_before_singletons(
     let mut services = queue
         .iter()
         .filter_map(|(_, it)| it.revision.spec.service());
-    if services.any(Service::is_singleton) && session.take_recheck(turn.now) {
+    let is_first = session.awaits_agents() && !store.has_launched();
+    if (is_first || services.any(Service::is_singleton)) && session.take_recheck(turn.now) {
         turn.reconcile_all();
     }
 }

@@ -6,7 +6,7 @@ use model::TaskId;
 
 use crate::scheduler::Turn;
 use crate::scheduler::parts::Store;
-use crate::state::{Run, instance_of, instance_prefix};
+use crate::state::{Run, instance_of, instance_prefix, job_and_run_of};
 use crate::{InstanceId, Name, Timestamp};
 
 /// The UUID version for custom layouts, and its position in the text. Earlier releases have used version 4.
@@ -25,6 +25,8 @@ const SKIPPED_STAMPS: u64 = 10_000;
 pub(super) struct LaunchTimes {
     /// The latest launch that the state had at the takeover.
     last_inherited: Timestamp,
+    /// Whether the clock showed an earlier time than that.
+    was_clock_behind: bool,
     /// This leader's first launch.
     first_own: Option<Timestamp>,
     /// The task ID of a run that was due before this time may be taken: by a lost state, or before the clock was set back.
@@ -35,6 +37,7 @@ impl LaunchTimes {
     pub(super) fn new(last_inherited: Timestamp, now: Timestamp) -> Self {
         Self {
             last_inherited,
+            was_clock_behind: now < last_inherited,
             first_own: None,
             ids_used_until: now.max(Timestamp(last_inherited.0 + 1)),
         }
@@ -56,6 +59,11 @@ impl Store {
         self.state.launched = stamp;
         self.launch_times.first_own.get_or_insert(stamp);
         stamp
+    }
+
+    /// Returns whether this leader has launched a task.
+    pub(crate) fn has_launched(&self) -> bool {
+        self.launch_times.first_own.is_some()
     }
 
     /// Returns the ID of an instance that is launched now. Its UUID ends with the time.
@@ -88,15 +96,25 @@ impl Store {
         let Some((id, launches)) = instance_of(task) else {
             // A job's task ID has the due time, not the launch time. After this leader's first launch, such a task
             // may be its own.
-            return own.is_none()
-                && inherited > Timestamp(0)
-                && due_time_of(task) > Some(inherited);
+            let is_later = due_time_of(task) > Some(inherited)
+                || (times.was_clock_behind && self.is_of_future_run(task));
+            return own.is_none() && inherited > Timestamp(0) && is_later;
         };
         let is_between = |time| inherited < time && own.is_none_or(|own| time < own);
         match self.find_instance(id.as_str()) {
             Some((_, known)) => launches > known.launches,
             None => stamp_of(&id).is_some_and(is_between),
         }
+    }
+
+    /// Returns whether a task attempts a run that its job has not reached. Only a clock that is behind calls for this
+    /// weaker sign, since the runs of a job that is deployed anew count from 1 again.
+    fn is_of_future_run(&self, task: &TaskId) -> bool {
+        let is_future = |(job, number): (&str, &str)| {
+            let job = self.workload(&job.replace(':', "/").parse().ok()?)?;
+            Some(number.parse::<u64>().ok()? > job.runs.total)
+        };
+        job_and_run_of(task).and_then(is_future) == Some(true)
     }
 }
 
