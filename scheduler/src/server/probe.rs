@@ -37,6 +37,9 @@ pub(super) async fn probe(node: &Node, request: &ProbeRequest) -> Outcome {
         Ok(Err(error)) => (format!("{address}: {error}"), is_refusal(&error)),
         Err(_) => {
             let time = request.timeout;
+            // A task that hangs still takes connections, and a link that has failed meanwhile doesn't.
+            let again = connect(node, &request.host, request.port);
+            progress.is_connected = progress.is_connected && timeout(time, again).await.is_ok();
             (format!("{address} did not respond within {time:?}"), false)
         }
     };
@@ -93,6 +96,7 @@ mod tests {
     use std::time::Duration;
 
     use runtime::{NodeConfig, World};
+    use tokio::net::{TcpListener, TcpSocket};
 
     use super::*;
 
@@ -119,6 +123,35 @@ mod tests {
             assert_eq!(ask(Some("/metrics/snapshot"), false).await, Ok(Some(200)));
             assert_eq!(ask(Some("/nothing"), false).await, Ok(Some(404)));
             assert!(ask(Some("/"), true).await.is_err());
+        });
+    }
+
+    /// Returns a listener that accepts nothing. Once `backlog + 1` connections wait, Linux drops further ones.
+    fn hung_listener(backlog: u32) -> (TcpListener, u16) {
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let port = socket.local_addr().unwrap().port();
+        (socket.listen(backlog).unwrap(), port)
+    }
+
+    // Seed 520110.
+    #[test]
+    fn a_link_that_fails_during_a_probe_proves_nothing() {
+        runtime::run(async {
+            let [(_cut, cut), (_hung, hung)] = [0, 8].map(hung_listener);
+            let ask = async |port| {
+                let request = ProbeRequest {
+                    host: "127.0.0.1".to_owned(),
+                    port,
+                    path: Some("/".to_owned()),
+                    tls: false,
+                    timeout: Duration::from_millis(200),
+                    agent: Some(("127.0.0.1".to_owned(), cut)),
+                };
+                probe(&Node::offline(World::Real), &request).await
+            };
+            assert!(matches!(ask(cut).await, Outcome::NotReached(_)));
+            assert!(matches!(ask(hung).await, Outcome::Probed(Err(_))));
         });
     }
 }
