@@ -586,6 +586,8 @@ impl Operator {
             self.define("Deploy", &all).await;
         } else if awaits_promotion(status) {
             self.promote(workload).await;
+        } else if !is_deploying && program != Some(wanted.program) {
+            self.repeat_lost_count(workload, status).await;
         }
         Some(())
     }

@@ -8,7 +8,7 @@ use model::ids::TaskId;
 use scheduler_core::proxy;
 use scheduler_core::request::{AdoptedTask, Adoption};
 use scheduler_core::state::Restored;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::{Operator, PAUSE, Reply, request};
@@ -97,6 +97,25 @@ impl Operator {
             }
             sleep(PAUSE).await;
         }
+    }
+
+    /// Scales a service whose deployment after the restore was undone, and with it the count that it had brought back.
+    pub(super) async fn repeat_lost_count(
+        &mut self,
+        workload: usize,
+        status: &Value,
+    ) -> Option<()> {
+        let wanted = self.wanted[workload]?;
+        let was_undone = self.scene.observer.with_rules(|it| {
+            let truth = &it.truth;
+            truth.restored.is_some()
+                && truth.replaced.get(&wanted.program).copied() > truth.restored
+        });
+        let shown = status["availability"]["wanted"].as_u64()? + status["finished"].as_u64()?;
+        if was_undone && status["is_per_agent"] == false && shown != u64::from(wanted.count) {
+            self.scale(workload, wanted.count).await?;
+        }
+        Some(())
     }
 
     async fn abandon_if_advised(&mut self, name: &str) -> Option<()> {
