@@ -27,7 +27,7 @@ fn seeds() {
         "scheduler::group_volumes::one",
         (SEEDS, DIVISOR),
         &[&EXPECTED],
-        &rules::CEILINGS_WITH_MOVES,
+        &rules::CEILINGS_WITH_GROUP_VOLUMES,
     );
 }
 

@@ -42,6 +42,8 @@ pub struct Truth {
     pub proxies: BTreeMap<TaskId, Proxy>,
     /// Time of the operator's restore.
     pub restored: Option<Duration>,
+    /// Number of leaders since then.
+    leaders: usize,
     /// The tasks that were launched between the export and the restore.
     forgotten: BTreeSet<TaskId>,
     /// The agent that the scheduler has chosen for each task, and when.
@@ -220,6 +222,7 @@ impl Truth {
             assigned: BTreeMap::new(),
             unreachable: BTreeSet::new(),
             restored: None,
+            leaders: 0,
             volumes: BTreeMap::new(),
             created: BTreeSet::new(),
             copies: BTreeMap::new(),
@@ -273,6 +276,15 @@ impl Truth {
         let back = self.agents[task.launch.agent].usable_since;
         self.is_forgotten(task)
             && back.is_none_or(|it| Some(it) > self.restored && it >= self.horizon())
+    }
+
+    /// Returns whether an older file can't tell a forgotten task from one that it has given up. The manual names these
+    /// limits. Both begin with the older state's first launch.
+    pub fn is_reported_too_late(&self, task: &Task) -> bool {
+        self.plan.has_put_back()
+            && self.is_forgotten(task)
+            && self.tasks.values().any(|it| Some(it.sent) > self.restored)
+            && (task.launch.run.is_some() || (self.leaders > 1 && self.is_hidden(task)))
     }
 
     /// Returns whether an older file was put back, and the master can report no instance that reveals this.
@@ -687,6 +699,7 @@ impl Truth {
                 self.change(|_, it| it.launch.agent == *agent, |it| it.lose(now))
             }
             Fact::Broken(agent, lasts) => self.agents[*agent].broken_until = now + *lasts,
+            Fact::TookOver => self.leaders += usize::from(self.restored.is_some()),
             Fact::ClockStepped => self.has_clock_stepped = true,
             Fact::Disturbed | Fact::FailedWrite => self.disturb(now),
             Fact::SlowWrite(took) => self.extend_disturbance(now.saturating_sub(*took), now + LAG),
@@ -696,7 +709,6 @@ impl Truth {
             | Fact::Probed(_)
             | Fact::Exported
             | Fact::Listed(..)
-            | Fact::TookOver
             | Fact::RivalSent(..)
             | Fact::RivalKilled(_)
             | Fact::BatchEnded(_)

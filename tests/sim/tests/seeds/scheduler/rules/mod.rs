@@ -49,6 +49,9 @@ use crate::events::{Event, Request};
 /// Time between two looks at the whole cluster.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
+const REPORTED_TOO_LATE: &str = "an older file was put back, and the task was reported too late";
+const LASTING_TROUBLE: &str = "a lasting trouble may hold it up";
+
 const REQUESTS: Ceiling = ("requests", 69.0);
 
 /// The percentage of its cases that each rule may excuse, a little above that of a long run.
@@ -76,6 +79,14 @@ pub const CEILINGS_WITH_RESUMING: [Ceiling; 1] = [("resume", 2.0)];
 
 /// The same for the rule of moves.
 pub const CEILINGS_WITH_MOVES: [Ceiling; 1] = [("moves", 2.0)];
+
+/// The same for the rules that judge the copies of a group's volumes.
+pub const CEILINGS_WITH_GROUP_VOLUMES: [Ceiling; 4] = [
+    ("data", 14.0),
+    ("moves", 2.0),
+    ("once", 4.0),
+    ("places", 2.0),
+];
 
 /// The same for the rule of private networks.
 pub const CEILINGS_WITH_NETWORKS: [Ceiling; 1] = [("names", 5.0)];

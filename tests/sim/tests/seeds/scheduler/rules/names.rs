@@ -12,11 +12,13 @@ use group_network::{GroupName, List};
 use model::ids::TaskId;
 
 use super::requests::is_due;
-use super::{Expectation, Report, Rule};
+use super::{Expectation, LASTING_TROUBLE, Report, Rule};
 use crate::events::Event;
 use crate::scheduler::facts::Fact;
 use crate::scheduler::truth::{Task, Truth};
 use crate::scheduler::workloads;
+
+const NEVER_JOINED: &str = "a real agent would not have started the task";
 
 #[derive(Default)]
 pub struct Names {
@@ -100,7 +102,9 @@ impl Names {
         let mut members = list.machines.values().flat_map(|it| it.members.keys());
         let has_unlisted = (truth.tasks_of(workload))
             .any(|it| it.launch.agent == agent && self.never_joined(it, truth));
-        if !has_unlisted && !members.any(|it| is_here(it.as_str())) {
+        if !members.any(|it| is_here(it.as_str()))
+            && truth.judges("names", &[(has_unlisted, NEVER_JOINED)])
+        {
             return Some(format!(
                 "agent {agent} has no member of w{workload}, and has got its list"
             ));
@@ -199,7 +203,7 @@ impl Rule for Names {
             for client in all().filter(|it| it.runs()) {
                 let is_known = task.serves_from < Some(horizon) && client.started < Some(horizon);
                 let excuse = if self.never_joined(task, truth) || self.never_joined(client, truth) {
-                    (true, "a real agent would not have started the task")
+                    (true, NEVER_JOINED)
                 } else if is_due(task, truth) {
                     (!is_known, "the task or the client may be too new")
                 } else {
@@ -222,11 +226,10 @@ impl Rule for Names {
     }
 
     fn unmet(&self, expectation: &Expectation, report: &Report, truth: &Truth) -> Option<String> {
-        if expectation.despite.is_some() {
-            return None;
-        }
         // The simulation must not end before a failed connection is either certain or excused.
-        if let Some((_, text)) = self.failed.values().next() {
+        if let Some((_, text)) = self.failed.values().next()
+            && expectation.despite.is_none()
+        {
             return Some(text.clone());
         }
         let members = truth.tasks.values().filter(|it| is_member(it, truth));
@@ -236,13 +239,16 @@ impl Rule for Names {
                 report.statuses[task.workload()].as_ref()?,
             );
             let mut clients = truth.tasks_of(task.workload()).filter(|it| it.serves());
-            if (truth.tasks_of(task.workload())).any(|it| it.runs() && self.never_joined(it, truth))
-            {
-                return None;
-            }
+            let has_unlisted = (truth.tasks_of(task.workload()))
+                .any(|it| it.runs() && self.never_joined(it, truth));
+            let excuses = [
+                (expectation.despite.is_some(), LASTING_TROUBLE),
+                (has_unlisted, NEVER_JOINED),
+            ];
             let is_sound =
                 status["network_fault"].is_null() && clients.all(|it| self.leads_to(it, task));
-            (!is_sound).then(|| format!("not all members reach {id}. The status is {status}"))
+            (truth.judges("names", &excuses) && !is_sound)
+                .then(|| format!("not all members reach {id}. The status is {status}"))
         })
     }
 }

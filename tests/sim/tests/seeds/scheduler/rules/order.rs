@@ -57,13 +57,19 @@ fn check_runs(task: &Task, job: Part, truth: &Truth) -> Option<String> {
         || truth.wishes[web]
             .iter()
             .any(|it| it.change == Change::Rollback);
-    let allowed = if may_repeat { all } else { new };
-    let excuses = [(
-        runs.len() > allowed && truth.restored.is_some(),
-        "a restore has lost the earlier run",
-    )];
-    (truth.judges("order", &excuses) && runs.len() > allowed)
-        .then(|| format!("{job:?} has {runs:?} after {allowed} requests"))
+    let is_excess = runs.len() > new;
+    let excuses = [
+        (
+            is_excess && may_repeat && runs.len() <= all,
+            "a repeated request may have tried again",
+        ),
+        (
+            is_excess && truth.restored.is_some(),
+            "a restore has lost the earlier run",
+        ),
+    ];
+    (truth.judges("order", &excuses) && is_excess)
+        .then(|| format!("{job:?} has {runs:?} after {new} new and {all} requests"))
 }
 
 /// Returns why the seeding must wait for a run of the migration.

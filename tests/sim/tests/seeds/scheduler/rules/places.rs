@@ -44,20 +44,24 @@ fn is_new(id: &str, truth: &Truth) -> bool {
 
 /// Returns another copy of a group's volume that the scheduler knows to be in use.
 fn other_copy_in_use<'a>(name: &str, id: &str, truth: &'a Truth) -> Option<&'a String> {
-    let is_known = |it: &&Task| {
-        it.runs()
-            && it.lost.is_none()
-            && !truth.is_former(&it.launch.agent_id)
-            && !truth.is_forgotten(it)
+    let is_known = |it: &Task| {
+        it.lost.is_none() && !truth.is_former(&it.launch.agent_id) && !truth.is_forgotten(it)
     };
-    let mut copies = truth
+    let is_other = |it: &&String| {
+        it.starts_with(name) && *it != id && !may_be_deleted(it, &truth.volumes[*it], truth)
+    };
+    truth
         .tasks
         .values()
-        .filter(is_known)
-        .flat_map(|it| &it.launch.shared);
-    copies.find(|it| {
-        it.starts_with(name) && *it != id && !may_be_deleted(it, &truth.volumes[*it], truth)
-    })
+        .filter(|it| it.runs())
+        .find_map(|task| {
+            let copy = task.launch.shared.iter().find(is_other)?;
+            let excuses = [(
+                !is_known(task),
+                "the sharer on another copy was out of reach, or unknown",
+            )];
+            truth.judges("places", &excuses).then_some(copy)
+        })
 }
 
 fn check_shared(task: &TaskId, id: &str, truth: &Truth) -> Option<String> {
@@ -77,9 +81,12 @@ fn kept_places(workload: usize, truth: &Truth) -> usize {
     if !truth.plan.is_sharer(workload) {
         return kept_volumes(workload, truth).count();
     }
+    count_instances(truth.tasks_of(workload).filter(|it| it.started.is_some()))
+}
+
+fn count_instances<'a>(tasks: impl Iterator<Item = &'a Task>) -> usize {
     // The IDs of an instance's tasks differ only in their last part.
-    let started = truth.tasks_of(workload).filter(|it| it.started.is_some());
-    let instances = started.filter_map(|it| Some(it.launch.task.as_str().rsplit_once('.')?.0));
+    let instances = tasks.filter_map(|it| Some(it.launch.task.as_str().rsplit_once('.')?.0));
     instances.collect::<BTreeSet<_>>().len()
 }
 
@@ -139,12 +146,12 @@ impl Rule for Places {
             .filter(|it| *it == Lasting::FullCluster)?;
         let workloads = truth.plan.workloads.iter().enumerate();
         let mut placed = workloads.filter(|(_, it)| it.layout() == Some(Layout::Volumes));
-        placed.find_map(|(workload, _)| check_return(workload, truth))
+        placed.find_map(|(workload, _)| check_return(workload, expectation.since, truth))
     }
 }
 
 /// Checks that a service's instances run in a full cluster.
-fn check_return(workload: usize, truth: &Truth) -> Option<String> {
+fn check_return(workload: usize, since: Duration, truth: &Truth) -> Option<String> {
     let count = truth.count(workload)?;
     let excuses = [
         (
@@ -156,9 +163,10 @@ fn check_return(workload: usize, truth: &Truth) -> Option<String> {
             "the sharers have left their places with a volume that was given up",
         ),
     ];
-    // A program that hangs never serves, and the job before its repair may find no room.
-    let is_back = |it: &&Task| it.serves() || (it.runs() && it.launch.program.flaw == Flaw::Hangs);
-    let back = truth.tasks_of(workload).filter(is_back).count();
+    // A program that hangs or crashes never serves, and the job before its repair may find no room.
+    let has_run = |it: &Task| it.runs() || it.started > Some(since);
+    let is_back = |it: &&Task| it.serves() || (it.launch.program.flaw != Flaw::None && has_run(it));
+    let back = count_instances(truth.tasks_of(workload).filter(is_back));
     (truth.judges("places", &excuses) && back < count.min(kept_places(workload, truth)))
         .then(|| truth.describe(workload))
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Rule;
+use super::{REPORTED_TOO_LATE, Rule};
 use crate::events::Event;
 use crate::scheduler::facts::{Fact, Launch};
 use crate::scheduler::truth::{Task, Truth, Wish};
@@ -15,8 +15,6 @@ pub struct Restores {
     /// The count of each service that was complete at the export. From the restore on, the greater of that one and the
     /// present one.
     counts: BTreeMap<usize, usize>,
-    /// Number of leaders since the restore.
-    leaders: usize,
 }
 
 fn count_at_rest(workload: usize, truth: &Truth) -> Option<usize> {
@@ -32,7 +30,7 @@ fn is_replaced(task: &Task, truth: &Truth) -> bool {
 }
 
 impl Restores {
-    fn check_stop(&self, victim: &Task, truth: &Truth) -> Option<String> {
+    fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
         if !truth.is_forgotten(victim) || victim.ending.is_some() {
             return None;
         }
@@ -41,20 +39,9 @@ impl Restores {
         let is_alike = |it: &&Task| it.launch.program == victim.launch.program && it.serves();
         let is_needed = victim.launch.run.is_some()
             || truth.tasks_of(workload).filter(is_alike).count() < truth.count(workload)?;
-        // The manual names these limits of an older file. Both begin with the older state's first launch.
-        let has_launched = truth
-            .tasks
-            .values()
-            .any(|it| Some(it.sent) > truth.restored);
-        let is_unnoticed = truth.plan.has_put_back()
-            && has_launched
-            && (victim.launch.run.is_some() || (self.leaders > 1 && truth.is_hidden(victim)));
         let excuses = [
             (victim.lost.is_some(), OUT_OF_REACH),
-            (
-                is_unnoticed,
-                "an older file was put back, and the task was reported too late",
-            ),
+            (truth.is_reported_too_late(victim), REPORTED_TOO_LATE),
             (
                 is_replaced(victim, truth),
                 "a rollout may replace the task after its adoption",
@@ -160,7 +147,7 @@ impl Rule for Restores {
                 }
                 None
             }
-            Event::Fact(Fact::KillSent(id)) => self.check_stop(&truth.tasks[id], truth),
+            Event::Fact(Fact::KillSent(id)) => Self::check_stop(&truth.tasks[id], truth),
             Event::Fact(Fact::Sent(launch)) if truth.tasks[&launch.task].reuses_id => {
                 let excuses = [(
                     truth.is_put_back_invisible(),
@@ -170,10 +157,6 @@ impl Rule for Restores {
                     .then(|| format!("the lost state has used the ID {}", launch.task))
             }
             Event::Fact(Fact::Sent(launch)) => self.check_launch(launch, truth),
-            Event::Fact(Fact::TookOver) => {
-                self.leaders += usize::from(truth.restored.is_some());
-                None
-            }
             _ => None,
         }
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use model::ids::AgentId;
 use serde_json::{Value, json};
 
-use super::{Expectation, Report, Rule};
+use super::{Expectation, LASTING_TROUBLE, Report, Rule};
 use crate::scheduler::facts::Change;
 use crate::scheduler::plan::Lasting;
 use crate::scheduler::truth::{Task, Truth};
@@ -15,8 +15,6 @@ use crate::scheduler::workloads::{Layout, Service};
 
 /// Words of which a summary has one if it says why instances are missing.
 const REASONS: [&str; 3] = ["waiting for", "can't fit", "failing"];
-
-const LASTING_TROUBLE: &str = "a lasting trouble may hold it up";
 
 pub struct Waits;
 
@@ -52,8 +50,11 @@ fn check_service(
     let is_placed = !matches!(service.layout, Layout::PerAgent | Layout::Unique)
         || agents.len() == running().count();
     // A deployment lasts until all its services are done.
-    let is_done = despite.is_some() || status["deployment"].is_null();
-    (!truth.is_complete(workload) || !is_placed || !is_done).then(describe)
+    let is_overdue = || {
+        !status["deployment"].is_null()
+            && truth.judges("waits", &[(despite.is_some(), LASTING_TROUBLE)])
+    };
+    (!truth.is_complete(workload) || !is_placed || is_overdue()).then(describe)
 }
 
 /// Returns a run that the scheduler has accepted, and that has not reached an agent.
