@@ -46,6 +46,8 @@ pub(crate) enum Changed {
     AgentListDiffers,
     /// An agent that lacked some ability has restarted, perhaps with other flags.
     AgentRestarted,
+    /// The agents on which tasks fail, which claims avoid.
+    Failures,
     DrainBegan(AgentId),
     DrainEnded(AgentId),
     /// A discarded volume has to be found in an offer, or a move needs room.
@@ -97,9 +99,11 @@ impl Changed {
                 queue.add(timed.map(|it| &it.name));
                 queue.add_cluster_watchers();
             }
-            Self::Agents | Self::Proxies | Self::Unknown | Self::NetworkSupport => {
-                queue.add_cluster_watchers()
-            }
+            Self::Agents
+            | Self::Failures
+            | Self::Proxies
+            | Self::Unknown
+            | Self::NetworkSupport => queue.add_cluster_watchers(),
             Self::Network(group) => queue.add(store.members_of(group).map(|it| &it.name)),
             Self::Routers(group) | Self::GroupVolumes(group) => {
                 queue.add_cluster_watchers_in(group)

@@ -161,7 +161,6 @@ impl Scheduler {
             Timer::Revive(_) => self.launch_queue.revive(),
             Timer::ReconcileAll => {
                 self.failures.expire(turn.now);
-                self.plan_queue.add_cluster_watchers();
                 reconciliation::ask_about_all(&self.store, turn);
             }
             Timer::RepeatReports => reports::repeat(&mut self.store, &self.session, turn),

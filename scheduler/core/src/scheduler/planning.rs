@@ -86,6 +86,7 @@ impl Scheduler {
             self.settings.take_changes(),
             self.session.take_changes(),
             self.agents.take_changes(),
+            self.failures.take_changes(),
             self.volumes.take_changes(),
             self.ports.take_changes(),
             self.routers.take_changes(),

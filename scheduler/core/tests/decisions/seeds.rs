@@ -643,3 +643,23 @@ fn an_older_state_is_noticed_by_a_later_run_after_the_clock_was_set_back() {
     put_back(cluster, older);
     assert_eq!(cluster.count("long"), 1);
 }
+
+// Seed 535762.
+#[test]
+fn a_job_claims_an_agent_again_as_soon_as_another_task_has_started_there() {
+    let cluster = &mut Cluster::new(2);
+    cluster.broken.insert("a0".to_owned());
+    cluster.withheld.insert("a1".to_owned());
+    for command in ["one", "two", "work"] {
+        start(cluster, job(command, Job::default()));
+    }
+    let is_claimed = |cluster: &Cluster| cluster.claims.claims["job"].agents.contains(&"a0".into());
+    assert!(!is_claimed(cluster));
+    (cluster.broken, cluster.is_silent) = ([].into(), true);
+    cluster.start(put("web", service("web", 1, |_| {})));
+    cluster.pass(10);
+    cluster.wants_offers = false;
+    cluster.report(&task_of(cluster, "web"), TaskState::TaskRunning);
+    cluster.step();
+    assert!(is_claimed(cluster));
+}

@@ -1,12 +1,14 @@
 //! The agents on which tasks have failed lately. A broken agent is the emptiest one, so it would
 //! otherwise attract every launch.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 use std::time::Duration;
 
 use model::AgentId;
 
 use crate::placement::Reputation;
+use crate::scheduler::Changed;
 use crate::scheduler::ClockStep;
 use crate::state::Instance;
 use crate::{Name, Timestamp, Version};
@@ -23,6 +25,7 @@ pub(crate) struct Failures {
     of_workloads: BTreeMap<Name, BTreeMap<AgentId, Streak>>,
     /// Time of the latest task of any workload that could not start, by agent.
     of_launches: BTreeMap<AgentId, Timestamp>,
+    changes: BTreeSet<Changed>,
 }
 
 /// Consecutive failures of a workload on an agent.
@@ -61,15 +64,17 @@ impl Failures {
             blamed: blamed.saturating_add(u32::from(is_repeated || instance.started.is_none())),
         };
         streaks.insert(agent.clone(), streak);
-        if instance.started.is_none() {
-            self.of_launches.insert(agent.clone(), now);
+        if instance.started.is_none() && self.of_launches.insert(agent.clone(), now).is_none() {
+            self.changes.insert(Changed::Failures);
         }
         is_repeated
     }
 
     /// Records that a task has started on an agent.
     pub(crate) fn started(&mut self, agent: &AgentId) {
-        self.of_launches.remove(agent);
+        if self.of_launches.remove(agent).is_some() {
+            self.changes.insert(Changed::Failures);
+        }
     }
 
     /// Records that a workload's task has worked on its agent. That says nothing about failures since its launch.
@@ -109,6 +114,7 @@ impl Failures {
         // A crash loop must not forget the agents that it has left, or it would preempt tasks on them again.
         self.of_workloads
             .retain(|_, streaks| streaks.values().any(|it| is_recent(it.latest)));
+        self.changes.insert(Changed::Failures);
     }
 
     pub(crate) fn shift(&mut self, step: ClockStep) {
@@ -117,5 +123,9 @@ impl Failures {
         for time in times.chain(self.of_launches.values_mut()) {
             *time = step.apply(*time);
         }
+    }
+
+    pub(crate) fn take_changes(&mut self) -> BTreeSet<Changed> {
+        mem::take(&mut self.changes)
     }
 }
