@@ -283,7 +283,10 @@ impl Truth {
     pub fn is_reported_too_late(&self, task: &Task) -> bool {
         self.plan.has_put_back()
             && self.is_forgotten(task)
-            && self.tasks.values().any(|it| Some(it.sent) > self.restored)
+            && self
+                .assigned
+                .values()
+                .any(|(_, at)| Some(*at) > self.restored)
             && (task.launch.run.is_some() || (self.leaders > 1 && self.is_hidden(task)))
     }
 
