@@ -37,6 +37,7 @@ or that is not known yet             | count=2 half         | old unsure, old un
 one that never worked is not needed  | count=1              | old starting              | launch, stop a: Outdated
 one without a result yet may serve   | count=2 half         | old fresh, old fresh      | stop b: Outdated
 but only for some seconds            | count=1              | old unchecked             | launch, stop a: Outdated
+and no better one stops in its place | count=2 half         | old fresh unsure, old failing |
 the end of the last old one counts   | count=1              | old killing, new          |
 too many failures end a rollout      | count=1 failures=3   | old                       | launch, failed
 so does a lack of progress           | count=1 stalled      | old                       | launch, failed

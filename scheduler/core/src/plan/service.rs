@@ -419,9 +419,13 @@ impl<'a> Planner<'a, '_> {
             let reason = self
                 .reason_to_replace(instance)
                 .unwrap_or(StopReason::Surplus);
-            if !is_needed && self.has_successor(instance) && self.retire(instance, reason) {
+            if is_needed {
+                continue;
+            }
+            // Even if it has to stay, it is too doubtful to justify the stop of a better one.
+            doubtful -= usize::from(member.is_doubtful);
+            if self.has_successor(instance) && self.retire(instance, reason) {
                 available -= usize::from(member.standing == Standing::Available);
-                doubtful -= usize::from(member.is_doubtful);
             }
         }
     }

@@ -1,5 +1,5 @@
 //! Cases that the simulator's seeds have found. Any change of timing redraws a seed, so each case is kept here.
-//! Seeds 20709, 21764 and 25208 are the rows of `plan/cases.rs` with `fresh`, `adopted` and `beside-a`.
+//! Seeds 20709, 21764, 25208 and 560400 are the rows of `plan/cases.rs` with `fresh`, `adopted` and `beside-a`.
 
 use std::time::Duration;
 
