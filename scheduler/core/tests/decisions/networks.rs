@@ -331,6 +331,19 @@ fn the_members_of_a_lost_state_keep_their_names_and_addresses() {
     }
 }
 
+// Seed 560024, with networks.
+#[test]
+fn a_lost_member_keeps_its_name_while_its_agent_is_away_with_the_one_that_it_replaced() {
+    let mut cluster = shop();
+    let export = cluster.records.clone();
+    cluster.deploy(put("shop/db", member("next", "a0")));
+    cluster.away.insert("a0".to_owned());
+    restore_records(&mut cluster, export);
+    cluster.restart_after(Duration::from_secs(60));
+    cluster.pass(30);
+    assert_eq!(reached(&cluster, "a1", "db"), ["next"]);
+}
+
 #[test]
 fn a_network_that_the_restored_state_lacks_goes_on_with_its_next_deployment() {
     let mut cluster = cluster(1);

@@ -184,7 +184,7 @@ impl NetworkHandler<'_> {
     }
 
     /// Forgets the unknown members that were adopted or have ended, and adds the others to `contents`. One on an agent
-    /// that is away gets connections only if no other instance does.
+    /// that is away gets connections only if no instance does that the master has confirmed.
     fn add_unknown(&self, network: &mut GroupNetwork, contents: &mut Contents, now: Timestamp) {
         if network.unknown.is_empty() {
             return;
@@ -223,8 +223,8 @@ impl NetworkHandler<'_> {
         });
         for (name, tasks) in doubtful {
             let backends = contents.names.entry(name).or_default();
-            if backends.is_empty() {
-                *backends = tasks;
+            if backends.iter().all(|it| self.store.is_unconfirmed(it)) {
+                backends.extend(tasks);
             }
         }
     }
