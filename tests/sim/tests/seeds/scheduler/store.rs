@@ -162,7 +162,7 @@ impl Disk {
             .as_ref()
             .is_some_and(|it| it.ptr_eq(&Arc::downgrade(store)))
         {
-            for write in writes.to_vec() {
+            for write in writes.iter().cloned() {
                 write.apply_to(&mut contents.latest);
             }
         }

@@ -1,6 +1,7 @@
 //! The scheduler's rules, as invariants. Each has its own file.
 //!
 //! A rule returns early only where it promises nothing. Whatever it forgives goes through [`Truth::judges`].
+//! [`Rule::unmet`] is asked again when a lasting trouble has ended, so a check that it puts off until then forgives nothing.
 
 mod capacity;
 mod changes;

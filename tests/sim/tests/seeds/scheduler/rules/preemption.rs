@@ -7,7 +7,7 @@ use std::time::Duration;
 use messages::v1::TaskState;
 use model::{AgentId, TaskId};
 
-use super::{Expectation, LASTING_TROUBLE, Report, Rule};
+use super::{Expectation, Report, Rule};
 use crate::events::Event;
 use crate::scheduler::facts::Fact;
 use crate::scheduler::rivals::{Manner, is_rival};
@@ -126,11 +126,7 @@ impl Rule for Preemption {
             .rivals
             .iter()
             .filter(|it| matches!(it.manner, Manner::Batch { .. }));
-        (self.ended_batches < batches.count()
-            && truth.judges(
-                "preemption",
-                &[(expectation.despite.is_some(), LASTING_TROUBLE)],
-            ))
-        .then(|| "a batch has not ended".to_owned())
+        (expectation.despite.is_none() && self.ended_batches < batches.count())
+            .then(|| "a batch has not ended".to_owned())
     }
 }

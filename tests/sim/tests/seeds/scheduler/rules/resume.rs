@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{Expectation, LASTING_TROUBLE, Report, Rule};
+use super::{Expectation, Report, Rule};
 use crate::events::Event;
 use crate::scheduler::truth::{Task, Truth};
 
@@ -44,15 +44,10 @@ impl Rule for Resume {
 
     fn unmet(&self, expectation: &Expectation, report: &Report, truth: &Truth) -> Option<String> {
         let job = truth.plan.workloads.iter().position(|it| it.resumes())?;
-        truth.count(job)?;
+        truth.count(job).filter(|_| expectation.despite.is_none())?;
         let status = report.statuses[job].as_ref()?;
         if status["active_runs"] != json!([]) {
-            return truth
-                .judges(
-                    "resume",
-                    &[(expectation.despite.is_some(), LASTING_TROUBLE)],
-                )
-                .then(|| format!("a run does not end: {status}"));
+            return Some(format!("a run does not end: {status}"));
         }
         truth.wishes[job]
             .iter()

@@ -50,11 +50,8 @@ fn check_service(
     let is_placed = !matches!(service.layout, Layout::PerAgent | Layout::Unique)
         || agents.len() == running().count();
     // A deployment lasts until all its services are done.
-    let is_overdue = || {
-        !status["deployment"].is_null()
-            && truth.judges("waits", &[(despite.is_some(), LASTING_TROUBLE)])
-    };
-    (!truth.is_complete(workload) || !is_placed || is_overdue()).then(describe)
+    let is_done = despite.is_some() || status["deployment"].is_null();
+    (!truth.is_complete(workload) || !is_placed || !is_done).then(describe)
 }
 
 /// Returns a run that the scheduler has accepted, and that has not reached an agent.
