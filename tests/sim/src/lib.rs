@@ -4,7 +4,7 @@
 //! An auditor checks invariants (`tests/seeds/auditor`), and deliberately planted bugs show that it
 //! detects violations (`tests/seeds/bugs`). See `docs/develop/testing.md`.
 //!
-//! Everything is in the test folder, so that daemons are never built with the simulator:
+//! Everything is in the test folder. Run it from the top folder:
 //!
 //! ```sh
 //! cargo sim                                               # 100 seeds

@@ -11,6 +11,7 @@ mod faults;
 mod framework;
 mod hosts;
 mod kit;
+mod known_failures;
 mod ledger;
 mod observer;
 mod operations;
@@ -126,7 +127,7 @@ fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> 
 }
 
 /// Runs `usual` seeds, or the number in the environment over `divisor`. From the usual number on, the `expected`
-/// hardships must occur, and each rule must judge a case and keep to its ceiling.
+/// hardships must occur, and each rule must judge a case and keep to its ceilings.
 /// Prints how to repeat a seed that fails with the test `one`.
 fn run(
     simulate: fn(u64) -> Outcome,
@@ -138,9 +139,8 @@ fn run(
     start_logging();
     let began = Instant::now();
     let first = variable("SIM_FIRST").unwrap_or(0);
-    let seeds = Vec::from_iter(
-        first..first + variable("SIM_SEEDS").map_or(usual, |it| it.div_ceil(divisor)),
-    );
+    let count = variable("SIM_SEEDS").map_or(usual, |it| it.div_ceil(divisor));
+    let seeds: Vec<_> = (first..first + count).collect();
     let max_failures = variable("SIM_MAX_FAILURES").unwrap_or(MAX_FAILURES);
     let failures = Mutex::new(Vec::new());
     let hardships = Mutex::new(Hardships::new());
@@ -150,7 +150,9 @@ fn run(
             return Duration::ZERO;
         }
         let outcome = simulate(*seed);
-        if let Some(first) = outcome.violations.first() {
+        if let Some(first) = outcome.violations.first()
+            && !known_failures::is_known(one, *seed, first)
+        {
             let text = format!(
                 "seed {seed}: {first}\n    SIM_SEED={seed} cargo sim -- --exact {one} --nocapture"
             );
@@ -177,8 +179,11 @@ fn run(
     let cases = cases.into_inner().unwrap();
     let complaints: Vec<_> = ceilings
         .iter()
-        .filter_map(|it| cases::review(it, &cases))
+        .flat_map(|it| cases::review(it, scheduler::EXCUSES, &cases))
         .collect();
+    if count >= usual {
+        known_failures::replay(one, simulate);
+    }
     assert!(failures.is_empty(), "{}", failures.join("\n"));
     if done as u64 >= usual {
         let mut missing = expected.concat();

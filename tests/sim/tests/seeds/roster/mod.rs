@@ -53,7 +53,7 @@ const EVENTS: [&str; 8] = [
 /// The rule that was broken, with the details.
 type Verdict = Result<(), (&'static str, String)>;
 
-struct Site {
+struct RosterCluster {
     sim: turmoil::Sim<'static>,
     rng: StdRng,
     truth: Shared,
@@ -89,7 +89,7 @@ fn init(truth: &mut Truth) -> Admin {
     admin
 }
 
-impl Site {
+impl RosterCluster {
     fn new(seed: u64, bug: Option<Bug>) -> Self {
         let mut sim = turmoil::Builder::new()
             .rng_seed(seed)
@@ -427,7 +427,7 @@ fn old_certificate(truth: &Truth) -> Option<String> {
 
 /// Runs a seed, and returns its events.
 fn simulate(seed: u64, bug: Option<Bug>) -> (Verdict, Vec<(Duration, &'static str)>) {
-    let mut site = Site::new(seed, bug);
+    let mut site = RosterCluster::new(seed, bug);
     let verdict = site.run();
     let events = std::mem::take(&mut site.truth.lock().events);
     (verdict, events)

@@ -28,7 +28,7 @@ mod workloads;
 
 pub use self::facts::Fact;
 pub use self::operator::Request;
-pub use self::rules::Rules;
+pub use self::rules::{EXCUSES, Rules};
 pub use self::site::Site;
 
 use self::plan::Plan;

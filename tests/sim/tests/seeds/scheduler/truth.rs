@@ -15,7 +15,7 @@ use scheduler_core::proxy::PublishedPort;
 use super::facts::{Address, Change, Fact, Launch};
 use super::plan::{BACKUP, Part, Plan};
 use super::workloads::{Flaw, Layout, Program, Service};
-use crate::cases::Cases;
+use crate::cases::{Case, Cases};
 use crate::events::Event;
 use crate::faults;
 
@@ -259,11 +259,25 @@ impl Truth {
         self.disturbance.is_none_or(|it| it.1 <= time.min(self.now))
     }
 
-    /// Counts a case of a rule, under the first excuse that applies. Returns whether none does.
-    pub fn judges(&self, rule: &'static str, excuses: &[(bool, &'static str)]) -> bool {
-        let excuse = excuses.iter().find(|it| it.0).map(|it| it.1);
-        *self.cases.borrow_mut().entry((rule, excuse)).or_default() += 1;
-        excuse.is_none()
+    /// Counts a case of a rule. Returns whether the promise is broken without an excuse.
+    pub fn violates(
+        &self,
+        rule: &'static str,
+        is_broken: bool,
+        excuses: &[(bool, &'static str)],
+    ) -> bool {
+        let case = match excuses.iter().find(|it| it.0) {
+            None => Case::Judged,
+            Some((_, excuse)) if is_broken => Case::Forgiven(excuse),
+            Some(_) => Case::NotApplicable,
+        };
+        *self.cases.borrow_mut().entry((rule, case)).or_default() += 1;
+        is_broken && case == Case::Judged
+    }
+
+    /// Counts a case for which a rule has no excuse.
+    pub fn count_judged(&self, rule: &'static str) {
+        self.violates(rule, false, &[]);
     }
 
     /// Returns whether a restore has lost the record of a task's launch.

@@ -29,14 +29,14 @@ const SURVIVES: &str = "confirmed uploads survive a minority";
 /// The promise that was broken, if any.
 type Verdict = Result<(), String>;
 
-struct Site {
+struct UploadServers {
     sim: turmoil::Sim<'static>,
     rng: StdRng,
     script: Script,
     disks: Vec<MemoryDisk>,
 }
 
-impl Site {
+impl UploadServers {
     /// `peers` returns the servers that one knows, from its number and the count of all.
     fn new(seed: u64, peers: fn(usize, usize) -> Vec<usize>) -> Self {
         let mut sim = turmoil::Builder::new()
@@ -218,7 +218,7 @@ fn seeds() {
     let seeds: Vec<_> = (first..first + count).collect();
     let failures = in_parallel(&seeds, |&seed| {
         let others = |own, count| (0..count).filter(|it| *it != own).collect();
-        let promise = Site::new(seed, others).run().err()?;
+        let promise = UploadServers::new(seed, others).run().err()?;
         Some(format!(
             "broken: {promise}\n    SIM_FIRST={seed} SIM_SEEDS=1 cargo sim -- upload_store::seeds\n"
         ))
@@ -233,6 +233,6 @@ fn planted_bugs_in_the_majority_are_found() {
     let neighbours = |own, count| vec![(own + 1) % count, (own + count - 1) % count];
     let mut verdicts = (1..300)
         .step_by(6)
-        .map(|seed| Site::new(seed, neighbours).run());
+        .map(|seed| UploadServers::new(seed, neighbours).run());
     assert!(verdicts.any(|it| it.is_err_and(|promise| promise == SURVIVES)));
 }

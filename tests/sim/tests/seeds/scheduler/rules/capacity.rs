@@ -58,7 +58,7 @@ fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
             "the stop may follow an earlier request",
         ),
     ];
-    (truth.judges("capacity", &excuses) && is_short).then(|| {
+    truth.violates("capacity", is_short, &excuses).then(|| {
         let (task, rest) = (&victim.launch.task, truth.describe(workload));
         format!("{task} was stopped, which leaves fewer than {minimum}: {rest}")
     })
@@ -86,7 +86,9 @@ impl Rule for Capacity {
                     !truth.is_calm_since(truth.horizon()),
                     "an agent was emptied during a disturbance",
                 )];
-                let task = truth.judges("capacity", &excuses).then_some(task)??;
+                let task = truth
+                    .violates("capacity", task.is_some(), &excuses)
+                    .then_some(task)??;
                 Some(format!(
                     "agent {agent} is called empty, and has {}",
                     task.launch.task

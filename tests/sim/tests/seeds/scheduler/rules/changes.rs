@@ -40,8 +40,9 @@ fn check_run(launch: &Launch, job: Job, truth: &Truth) -> Option<String> {
         ),
     };
     let is_extra = job.trigger == Trigger::Daily && count <= allowed && runs.len() > allowed;
-    truth.judges(
+    truth.violates(
         "changes",
+        is_extra,
         &[(
             is_extra,
             "a step of the clock may have made a daily run due",
@@ -75,7 +76,7 @@ fn check_run(launch: &Launch, job: Job, truth: &Truth) -> Option<String> {
     ];
     let is_scheduled =
         job.trigger == Trigger::Periodic && (run.is_scheduled() || !truth.was_triggered(workload));
-    (is_scheduled && was_paused && began < due && truth.judges("changes", &excuses))
+    (is_scheduled && was_paused && began < due && truth.violates("changes", true, &excuses))
         .then(|| format!("{} was due while its job was paused", launch.task))
 }
 
@@ -110,7 +111,7 @@ impl Rule for Changes {
                 .filter(|it| it.layout != Layout::PerAgent)?;
             // Finished instances are not wanted any more.
             let shown = status["availability"]["wanted"].as_u64()? + status["finished"].as_u64()?;
-            truth.judges("changes", &[]);
+            truth.count_judged("changes");
             (shown != count as u64)
                 .then(|| format!("w{workload} has the count {shown} instead of {count}"))
         })

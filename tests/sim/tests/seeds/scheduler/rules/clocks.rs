@@ -40,7 +40,8 @@ fn check_retry(launch: &Launch, truth: &Truth) -> Option<String> {
                 "a restore has lost the attempt",
             ),
         ];
-        (truth.judges("clocks", &excuses) && delay + tick < RETRY_DELAY)
+        truth
+            .violates("clocks", delay + tick < RETRY_DELAY, &excuses)
             .then(|| format!("{} is a retry after only {delay:?}", launch.task))
     })
 }
@@ -54,8 +55,9 @@ impl Rule for Clocks {
         match event {
             Event::Fact(Fact::Probed(task)) => {
                 let last = self.probed.insert(task.clone(), truth.now)?;
-                truth.judges(
+                truth.violates(
                     "clocks",
+                    false,
                     &[(
                         !truth.is_calm_since(last),
                         "a disturbance may delay a check",
@@ -105,10 +107,9 @@ impl Rule for Clocks {
                 expectation.despite.is_some(),
                 "a lasting trouble may hold up a schedule",
             )];
-            (!is_paused
-                && truth.judges("clocks", &excuses)
-                && !runs.any(|it| it.launch.run.is_some_and(|it| it.is_scheduled())))
-            .then(|| format!("the schedule of w{workload} has stopped"))
+            let has_stopped = !runs.any(|it| it.launch.run.is_some_and(|it| it.is_scheduled()));
+            (!is_paused && truth.violates("clocks", has_stopped, &excuses))
+                .then(|| format!("the schedule of w{workload} has stopped"))
         })
     }
 }

@@ -44,8 +44,9 @@ impl Rule for Data {
         let volume = truth.volumes.get(id).filter(|it| it.has_data)?;
         let is_allowed = may_be_deleted(id, volume, truth);
         let is_unclear = is_allowed && !must_be_deleted(id, volume, truth);
-        truth.judges(
+        truth.violates(
             "data",
+            is_unclear,
             &[(is_unclear, "a removal may have meant the volume")],
         );
         (!is_allowed).then(|| format!("{id} had data, and was deleted unasked"))
@@ -67,7 +68,7 @@ impl Rule for Data {
                         "the agent of a volume to delete is gone",
                     ),
                 ];
-                if truth.judges("data", &excuses) && is_due {
+                if truth.violates("data", is_due, &excuses) {
                     return Some(format!("{id} is not deleted, as was asked"));
                 }
                 let is_left = truth.count(volume.workload).is_none()
@@ -92,7 +93,7 @@ impl Rule for Data {
                     && is_left
                     && !is_used
                     && !is_listed
-                    && truth.judges("data", &excuses))
+                    && truth.violates("data", true, &excuses))
                 .then(|| format!("{id} was left, and is not in {}", report.volumes))
             })
     }

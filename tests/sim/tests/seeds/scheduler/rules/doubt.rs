@@ -76,7 +76,7 @@ pub(super) fn is_groundless(
             .is_some_and(|it| truth.now < it + LAG)
         || (is_surplus && Some(staying.count()) >= truth.count(workload));
     if has_reason {
-        truth.judges(rule, &[]);
+        truth.count_judged(rule);
         return false;
     }
     let common = [
@@ -92,7 +92,7 @@ pub(super) fn is_groundless(
         (is_surplus, "the scheduler may have seen a surplus"),
         (truth.is_reported_too_late(victim), REPORTED_TOO_LATE),
     ];
-    truth.judges(rule, &[&common, excuses].concat())
+    truth.violates(rule, true, &[&common, excuses].concat())
 }
 
 impl Rule for Doubt {
@@ -116,7 +116,7 @@ impl Rule for Doubt {
         if (is_service || truth.plan.part(workload).is_some())
             && Some(program) != truth.defined[workload]
         {
-            truth.judges("doubt", &[]);
+            truth.count_judged("doubt");
             return None;
         }
         // Within a step, the kill can be seen before the version that is its reason.

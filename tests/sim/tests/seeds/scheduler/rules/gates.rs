@@ -29,7 +29,7 @@ fn check_job(task: &Task, truth: &Truth) -> Option<String> {
     let job = truth.service(workload)?.job?;
     let mut wishes = truth.wishes[workload].iter();
     let asked = wishes.find(|it| it.program() == Some(program))?.asked;
-    truth.judges("gates", &[]);
+    truth.count_judged("gates");
     let mut attempts = truth.tasks_of(job);
     (!attempts.any(|it| it.sent >= asked && it.has_succeeded)).then(|| {
         format!(
@@ -100,7 +100,7 @@ impl Gates {
                 "a canary may replace a lost or drained one",
             ),
         ];
-        (self.is_on_trial(program, truth) && truth.judges("gates", &excuses) && count > allowed)
+        (self.is_on_trial(program, truth) && truth.violates("gates", count > allowed, &excuses))
             .then(|| {
                 format!(
                     "{count} tasks run before a promotion: {}",

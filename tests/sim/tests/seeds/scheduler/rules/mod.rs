@@ -1,6 +1,6 @@
 //! The scheduler's rules, as invariants. Each has its own file.
 //!
-//! A rule returns early only where it promises nothing. Whatever it forgives goes through [`Truth::judges`].
+//! A rule returns early only where it promises nothing. Whatever it forgives goes through [`Truth::violates`].
 //! [`Rule::unmet`] is asked again when a lasting trouble has ended, so a check that it puts off until then forgives nothing.
 
 mod capacity;
@@ -8,6 +8,7 @@ mod changes;
 mod clocks;
 mod data;
 mod doubt;
+mod excuses;
 mod gates;
 mod moves;
 mod names;
@@ -39,6 +40,7 @@ use model::ids::{AgentId, OfferId, TaskId};
 use model::task_state::TaskStateExt as _;
 use serde_json::Value;
 
+pub use self::excuses::EXCUSES;
 use super::facts::{self, Fact, Launch};
 use super::plan::{Lasting, Plan};
 use super::rivals::is_rival;
@@ -55,7 +57,8 @@ const LASTING_TROUBLE: &str = "a lasting trouble may hold it up";
 
 const REQUESTS: Ceiling = ("requests", 69.0);
 
-/// The percentage of its cases that each rule may excuse, a little above that of a long run.
+/// The percentage of its cases that each rule may leave unjudged, a little above that of a long run. Of those, it may
+/// forgive only what [`EXCUSES`] allows.
 pub const CEILINGS: [Ceiling; 13] = [
     ("capacity", 48.0),
     ("changes", 1.0),

@@ -29,12 +29,14 @@ impl Rule for Moves {
                     user.is_some_and(|it| truth.is_former(&it.launch.agent_id)),
                     "the agent, which would refuse the export, has lost its ID",
                 )];
-                let user = truth.judges("moves", &excuses).then_some(user)??;
+                let user = truth
+                    .violates("moves", user.is_some(), &excuses)
+                    .then_some(user)??;
                 Some(format!("{} runs, and is called stopped", user.launch.task))
             }
             Event::VolumeDeleted(_, id) => {
                 let copy = truth.copies.get(id)?;
-                truth.judges("moves", &[]);
+                truth.count_judged("moves");
                 let is_asked =
                     truth.plan.has_group_volumes && truth.was_removed_since(BACKUP, copy.began);
                 (copy.stage == CopyStage::Confirmed && !is_asked)
@@ -57,7 +59,7 @@ fn check_start(task: &Task, volume: &str, truth: &Truth) -> Option<String> {
         ));
     }
     let copy = truth.copies.get(volume)?;
-    truth.judges("moves", &[]);
+    truth.count_judged("moves");
     if copy.stage == CopyStage::Partial {
         return Some(format!("{id} has started on the unfinished copy {volume}"));
     }

@@ -74,14 +74,15 @@ impl Names {
             is_just_lost |= task.lost.is_some_and(|it| it >= truth.horizon());
         }
         if is_answered {
-            return !truth.judges("names", &[]);
+            truth.count_judged("names");
+            return false;
         }
         let excuses = [
             excuse,
             (client.lost.is_some(), "the client was out of reach"),
             (is_just_lost, "the loss of a listed task may be unknown"),
         ];
-        truth.judges("names", &excuses)
+        truth.violates("names", true, &excuses)
     }
 
     fn check_list(
@@ -103,7 +104,7 @@ impl Names {
         let has_unlisted = (truth.tasks_of(workload))
             .any(|it| it.launch.agent == agent && self.never_joined(it, truth));
         if !members.any(|it| is_here(it.as_str()))
-            && truth.judges("names", &[(has_unlisted, NEVER_JOINED)])
+            && truth.violates("names", true, &[(has_unlisted, NEVER_JOINED)])
         {
             return Some(format!(
                 "agent {agent} has no member of w{workload}, and has got its list"
@@ -128,7 +129,7 @@ impl Names {
                 }
             } else if task.serves() && before.is_some_and(|it| address_in(it, task).is_some()) {
                 let excuses = [(task.lost.is_some(), "the task was out of reach")];
-                if truth.judges("names", &excuses) {
+                if truth.violates("names", true, &excuses) {
                     return Some(format!(
                         "{id} serves, and agent {agent} has lost its address"
                     ));
@@ -219,7 +220,7 @@ impl Rule for Names {
         }
         self.failed.retain(|id, _| {
             is_due(&truth.tasks[id], truth)
-                || truth.judges("names", &[(true, "the task was about to end")])
+                || truth.violates("names", true, &[(true, "the task was about to end")])
         });
         let certain = self.failed.values().find(|(at, _)| *at < horizon);
         certain.map(|(_, text)| text.clone())
@@ -247,7 +248,8 @@ impl Rule for Names {
             ];
             let is_sound =
                 status["network_fault"].is_null() && clients.all(|it| self.leads_to(it, task));
-            (truth.judges("names", &excuses) && !is_sound)
+            truth
+                .violates("names", !is_sound, &excuses)
                 .then(|| format!("not all members reach {id}. The status is {status}"))
         })
     }

@@ -50,7 +50,9 @@ impl Rule for Once {
                         "an older file was put back while a singleton's agent was unreachable",
                     ),
                 ];
-                let other = truth.judges("once", &excuses).then_some(other)??;
+                let other = truth
+                    .violates("once", !running.is_empty(), &excuses)
+                    .then_some(other)??;
                 Some(format!("{id} has started while {} runs", other.launch.task))
             }
             Workload::Service(_) if truth.plan.is_sharer(workload) && workload == DATABASE => {
@@ -58,7 +60,7 @@ impl Rule for Once {
                     it.launch.task != *id && it.runs() && it.launch.shared == task.launch.shared
                 };
                 let other = truth.tasks_of(workload).find(is_beside);
-                truth.judges("once", &[]);
+                truth.count_judged("once");
                 Some(format!(
                     "{id} has started while {} has its volume",
                     other?.launch.task
@@ -95,7 +97,8 @@ impl Rule for Once {
                         "a restore has lost the earlier start",
                     ),
                 ];
-                (truth.judges("once", &excuses) && is_excess)
+                truth
+                    .violates("once", is_excess, &excuses)
                     .then(|| format!("{id} is start {starts} of {run:?}"))
             }
         }

@@ -68,7 +68,8 @@ fn check_runs(task: &Task, job: Part, truth: &Truth) -> Option<String> {
             "a restore has lost the earlier run",
         ),
     ];
-    (truth.judges("order", &excuses) && is_excess)
+    truth
+        .violates("order", is_excess, &excuses)
         .then(|| format!("{job:?} has {runs:?} after {new} new and {all} requests"))
 }
 
@@ -76,7 +77,7 @@ fn check_runs(task: &Task, job: Part, truth: &Truth) -> Option<String> {
 fn check_migrated(task: &Task, truth: &Truth) -> Option<String> {
     let asked = first_wish(task.launch.program, truth)?.asked;
     let mut attempts = truth.tasks_of(truth.plan.number_of(Part::Migration));
-    truth.judges("order", &[]);
+    truth.count_judged("order");
     (!attempts.any(|it| it.sent >= asked && it.has_succeeded)).then(|| {
         format!(
             "{} is launched before the migration has succeeded",
@@ -117,7 +118,8 @@ fn check_finished(task: &Task, truth: &Truth) -> Option<String> {
             "a disturbance may have lost the executor's word",
         ),
     ];
-    (truth.judges("order", &excuses) && is_excess)
+    truth
+        .violates("order", is_excess, &excuses)
         .then(|| format!("{} replaces a finished instance", task.launch.task))
 }
 
@@ -133,7 +135,7 @@ fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
     let has_rival =
         others.any(|it| it.launch.program == program && it.ended.is_none_or(|it| it > victim.sent));
     let excuses = [(has_rival, "another instance may have taken its place")];
-    (victim.is_sick && is_latest && truth.judges("order", &excuses))
+    (victim.is_sick && is_latest && truth.violates("order", true, &excuses))
         .then(|| format!("{} was stopped for its health check", victim.launch.task))
 }
 
@@ -162,7 +164,8 @@ impl Order {
             !has_arrived && is_superseded,
             "a later request may have ended the wait",
         )];
-        (truth.judges("order", &excuses) && !has_arrived)
+        truth
+            .violates("order", !has_arrived, &excuses)
             .then(|| format!("{} has started before '{awaited}'", task.launch.task))
     }
 }

@@ -60,7 +60,7 @@ fn other_copy_in_use<'a>(name: &str, id: &str, truth: &'a Truth) -> Option<&'a S
                 !is_known(task),
                 "the sharer on another copy was out of reach, or unknown",
             )];
-            truth.judges("places", &excuses).then_some(copy)
+            truth.violates("places", true, &excuses).then_some(copy)
         })
 }
 
@@ -72,7 +72,9 @@ fn check_shared(task: &TaskId, id: &str, truth: &Truth) -> Option<String> {
     let mut kept = kept_volumes(BACKUP, truth);
     let other = kept.find(|it| it.starts_with(name) && is_new(id, truth));
     let excuses = [(other.is_some() && truth.is_put_back_invisible(), PUT_BACK)];
-    let other = truth.judges("places", &excuses).then_some(other)??;
+    let other = truth
+        .violates("places", other.is_some(), &excuses)
+        .then_some(other)??;
     Some(format!("{task} gets the empty {id}, despite {other}"))
 }
 
@@ -136,7 +138,8 @@ impl Rule for Places {
                 PUT_BACK,
             ),
         ];
-        (truth.judges("places", &excuses) && is_needless(count))
+        truth
+            .violates("places", is_needless(count), &excuses)
             .then(|| format!("{task} gets the empty {id}, despite {:?}", truth.volumes))
     }
 
@@ -167,6 +170,11 @@ fn check_return(workload: usize, since: Duration, truth: &Truth) -> Option<Strin
     let has_run = |it: &Task| it.runs() || it.started > Some(since);
     let is_back = |it: &&Task| it.serves() || (it.launch.program.flaw != Flaw::None && has_run(it));
     let back = count_instances(truth.tasks_of(workload).filter(is_back));
-    (truth.judges("places", &excuses) && back < count.min(kept_places(workload, truth)))
+    truth
+        .violates(
+            "places",
+            back < count.min(kept_places(workload, truth)),
+            &excuses,
+        )
         .then(|| truth.describe(workload))
 }

@@ -43,11 +43,13 @@ impl Preemption {
             truth.unreachable.contains(&agent),
             "a batch may kill a task that it has given up",
         )];
-        truth.judges("preemption", &excuses).then_some(())?;
-        self.preempted.insert(command_of(task));
-        self.unused.insert(task.clone(), truth.now);
-        (!is_preemptible || !truth.plan.cluster.master.preemption)
-            .then(|| format!("{task} was killed, and may not be"))
+        let is_protected = !is_preemptible || !truth.plan.cluster.master.preemption;
+        let is_violation = truth.violates("preemption", is_protected, &excuses);
+        if !truth.unreachable.contains(&agent) {
+            self.preempted.insert(command_of(task));
+            self.unused.insert(task.clone(), truth.now);
+        }
+        is_violation.then(|| format!("{task} was killed, and may not be"))
     }
 }
 
@@ -77,7 +79,7 @@ impl Rule for Preemption {
                     "a result may be lost with its agent",
                 )];
                 return truth
-                    .judges("preemption", &excuses)
+                    .violates("preemption", true, &excuses)
                     .then(|| format!("{task} is the second to finish its command"));
             }
             Event::Fact(Fact::BatchEnded(failed)) => {
@@ -87,7 +89,8 @@ impl Rule for Preemption {
                     !failed.is_empty() && is_own_fault && !truth.is_calm_since(Duration::ZERO),
                     "a fault has ended a command that was not preempted",
                 )];
-                return (truth.judges("preemption", &excuses) && !failed.is_empty())
+                return truth
+                    .violates("preemption", !failed.is_empty(), &excuses)
                     .then(|| format!("{failed:?} have failed"));
             }
             _ => {}
@@ -116,7 +119,7 @@ impl Rule for Preemption {
             ),
         ];
         truth
-            .judges("preemption", &excuses)
+            .violates("preemption", true, &excuses)
             .then(|| format!("{task} was killed at {at:?}, and nothing was launched"))
     }
 

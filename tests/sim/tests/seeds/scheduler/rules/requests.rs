@@ -82,7 +82,7 @@ fn fails<'a>(
             "the loss of a listed task may be unknown",
         ),
     ];
-    truth.judges("requests", &excuses) && !is_answered
+    truth.violates("requests", !is_answered, &excuses)
 }
 
 /// Returns whether the scheduler must count on a task. It never gives up one that needs proof of its end.
@@ -143,7 +143,7 @@ fn check_loopback(proxy: &Proxy, truth: &Truth) -> Option<String> {
         } else {
             private.contains(&(agent, Some(number)))
         };
-        truth.judges("loopback", &[]) && is_wrong
+        truth.violates("loopback", is_wrong, &[])
     })?;
     Some(format!(
         "port {port} of agent {} leads to {address:?}, which is only for loopback there",
@@ -191,7 +191,7 @@ impl Rule for Requests {
         }
         self.failed.retain(|id, _| {
             is_due(&truth.tasks[id], truth)
-                || truth.judges("requests", &[(true, "the task was about to end")])
+                || truth.violates("requests", true, &[(true, "the task was about to end")])
         });
         let certain = self.failed.values().find(|(at, _)| *at < horizon);
         certain.map(|(_, text)| text.clone())

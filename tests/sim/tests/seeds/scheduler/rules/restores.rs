@@ -47,7 +47,8 @@ impl Restores {
                 "a rollout may replace the task after its adoption",
             ),
         ];
-        (truth.judges("restores", &excuses) && is_needed)
+        truth
+            .violates("restores", is_needed, &excuses)
             .then(|| format!("{id} is newer than the restored state, and was stopped"))
     }
 
@@ -111,7 +112,7 @@ impl Restores {
                 "unknown tasks may have been adopted as canaries",
             ),
         ];
-        (truth.judges("restores", &excuses) && is_excess).then(|| {
+        truth.violates("restores", is_excess, &excuses).then(|| {
             format!(
                 "{} is one too many: {}",
                 launch.task,
@@ -143,7 +144,7 @@ impl Rule for Restores {
                     .values()
                     .filter(|it| it.runs() && truth.is_forgotten(it))
                 {
-                    truth.judges("restores", &[(task.lost.is_some(), OUT_OF_REACH)]);
+                    truth.violates("restores", false, &[(task.lost.is_some(), OUT_OF_REACH)]);
                 }
                 None
             }
@@ -153,7 +154,8 @@ impl Rule for Restores {
                     truth.is_put_back_invisible(),
                     "no task reveals that an older file was put back",
                 )];
-                (truth.judges("restores", &excuses))
+                truth
+                    .violates("restores", true, &excuses)
                     .then(|| format!("the lost state has used the ID {}", launch.task))
             }
             Event::Fact(Fact::Sent(launch)) => self.check_launch(launch, truth),

@@ -38,7 +38,8 @@ impl Rule for Resume {
             success.is_some_and(is_unreported),
             "a fault may have lost the report of a success",
         )];
-        (truth.judges("resume", &excuses) && success.is_some())
+        truth
+            .violates("resume", success.is_some(), &excuses)
             .then(|| format!("{id} repeats a run that has succeeded"))
     }
 
@@ -64,7 +65,8 @@ impl Rule for Resume {
                     has_failed && attempts().any(was_broken),
                     "its command has failed on a broken agent",
                 )];
-                (truth.judges("resume", &excuses) && has_failed)
+                truth
+                    .violates("resume", has_failed, &excuses)
                     .then(|| format!("run {run} has not succeeded: {status}"))
             })
     }

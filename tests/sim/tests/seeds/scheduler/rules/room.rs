@@ -87,7 +87,7 @@ impl Spell {
                 longest_obstacle(truth)
             };
         let waited = truth.now - self.since;
-        (truth.judges("room", &excuses) && waited > limit).then(|| {
+        truth.violates("room", waited > limit, &excuses).then(|| {
             format!(
                 "a launch has waited for {waited:?}: {}",
                 truth.describe(workload)

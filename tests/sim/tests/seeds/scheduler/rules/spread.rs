@@ -84,12 +84,14 @@ fn check_launch(launch: &Launch, truth: &Truth) -> Option<String> {
         (truth.was_filled(), "the cluster was full"),
     ];
     let is_broken = now < truth.agents[agent].broken_until;
-    (is_broken && failures >= AVOIDED_AFTER && truth.judges("spread", &excuses)).then(|| {
-        format!(
-            "{} goes to agent {agent} after {failures} failures there, and not to {other}",
-            launch.task
-        )
-    })
+    (is_broken && failures >= AVOIDED_AFTER && truth.violates("spread", true, &excuses)).then(
+        || {
+            format!(
+                "{} goes to agent {agent} after {failures} failures there, and not to {other}",
+                launch.task
+            )
+        },
+    )
 }
 
 impl Spread {
@@ -142,7 +144,8 @@ impl Spread {
                 "only agents with trouble are out of balance",
             ),
         ];
-        (truth.judges("spread", &excuses) && is_worse)
+        truth
+            .violates("spread", is_worse, &excuses)
             .then(|| format!("after {:?}, {}", before.agents, truth.describe(workload)))
     }
 }

@@ -39,7 +39,7 @@ impl Versions {
             |it: &Wish| it.change == Change::Rollback && it.answered.is_none_or(|it| it >= horizon);
         let is_rollback = wishes.iter().any(is_rollback);
         if is_asked_for(program, truth) {
-            truth.judges("versions", &[]);
+            truth.count_judged("versions");
             return None;
         }
         let was_defined = wishes.iter().any(|it| it.program() == Some(program));
@@ -64,7 +64,7 @@ impl Versions {
                     "a revert may follow a trouble of the cluster",
                 ),
             ];
-            if present.flaw == Flaw::None && truth.judges("versions", &excuses) {
+            if present.flaw == Flaw::None && truth.violates("versions", true, &excuses) {
                 return Some(format!(
                     "'{present}' was reverted to '{program}' without a failure of its own"
                 ));
@@ -80,7 +80,12 @@ impl Versions {
             false => &history[latest..=latest],
         };
         let excuses = [(!is_seen, "a success without instances may have gone unseen")];
-        (truth.judges("versions", &excuses) && allowed.iter().all(|it| it.0 != program))
+        truth
+            .violates(
+                "versions",
+                allowed.iter().all(|it| it.0 != program),
+                &excuses,
+            )
             .then(|| format!("w{workload} returns to '{program}' after {history:?}"))
     }
 
@@ -110,7 +115,7 @@ impl Versions {
         let has_arrived = self.established.contains(&awaited)
             && (since.any(|it| it.count == Some(0)) || tasks.any(|it| it.serves_from.is_some()));
         let excuses = [(!is_in_force, "a later request may have ended the wait")];
-        (truth.judges("versions", &excuses) && !has_arrived).then(|| {
+        truth.violates("versions", !has_arrived, &excuses).then(|| {
             format!(
                 "{} has started before '{awaited}' was rolled out",
                 launch.task

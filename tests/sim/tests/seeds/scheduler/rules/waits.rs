@@ -37,7 +37,9 @@ fn check_service(
     let running = || truth.tasks_of(workload).filter(|it| it.runs());
     let describe = || format!("{}. Its status is {status}", truth.describe(workload));
     let is_held = despite.is_some_and(|it| may_wait(service, it, truth));
-    if !truth.judges("waits", &[(is_held, LASTING_TROUBLE)]) {
+    // A service that is held has only to give its reason, so nothing is forgiven.
+    truth.violates("waits", false, &[(is_held, LASTING_TROUBLE)]);
+    if is_held {
         // One instance on each agent means on each that is there.
         let is_short = service.layout != Layout::PerAgent
             && running().count() < truth.count(workload)?
@@ -74,7 +76,9 @@ fn check_runs(workload: usize, despite: Option<Lasting>, truth: &Truth) -> Optio
                 "each attempt of a run went to an agent that was lost",
             ),
         ];
-        (truth.judges("waits", &excuses) && is_missing).then_some(())?;
+        truth
+            .violates("waits", is_missing, &excuses)
+            .then_some(())?;
         Some(format!("run {} of w{workload} has not started", wish.run?))
     })
 }
@@ -111,14 +115,18 @@ impl Rule for Waits {
             .iter()
             .enumerate()
             .find_map(|(workload, status)| match (truth.count(workload), status) {
-                (None, _) if !truth.judges("waits", &[(despite.is_some(), LASTING_TROUBLE)]) => {
-                    None
+                (None, status) => {
+                    // A service that has left volumes stays in the list.
+                    let complaint = if status.is_none() || has_left_volumes(workload, truth) {
+                        (!truth.is_complete(workload)).then(|| truth.describe(workload))
+                    } else {
+                        Some(format!("w{workload} is not removed: {}", json!(status)))
+                    };
+                    let excuses = [(despite.is_some(), LASTING_TROUBLE)];
+                    truth
+                        .violates("waits", complaint.is_some(), &excuses)
+                        .then_some(complaint)?
                 }
-                // A service that has left volumes stays in the list.
-                (None, status) if status.is_none() || has_left_volumes(workload, truth) => {
-                    (!truth.is_complete(workload)).then(|| truth.describe(workload))
-                }
-                (None, _) => Some(format!("w{workload} is not removed: {}", json!(status))),
                 (Some(_), None) => Some(format!("w{workload} is missing")),
                 (Some(_), Some(status)) if truth.service(workload).is_some() => {
                     check_service(workload, status, despite, truth)

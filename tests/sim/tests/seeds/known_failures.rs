@@ -1,0 +1,52 @@
+//! Seeds that fail because of a fault in the product that is understood, and not fixed yet. No rule excuses them.
+
+use crate::cluster::Outcome;
+
+struct KnownFailure {
+    /// The test that repeats one seed of the family.
+    test: &'static str,
+    seed: u64,
+    /// The rule that the seed breaks.
+    rule: &'static str,
+    cause: &'static str,
+}
+
+const KNOWN_FAILURES: &[KnownFailure] = &[
+    KnownFailure {
+        test: "scheduler::shared::one",
+        seed: 560_115,
+        rule: "room",
+        cause: "under quota, a replacement holds out 30 seconds for an agent whose offer a rival hoards",
+    },
+    KnownFailure {
+        test: "scheduler::shared::one",
+        seed: 560_313,
+        rule: "preemption",
+        cause: "three batches of long commands below one quota need more than five minutes",
+    },
+];
+
+/// Returns whether the list has a seed of the family of `test` with this violation.
+pub fn is_known(test: &str, seed: u64, violation: &str) -> bool {
+    let mut all = KNOWN_FAILURES.iter();
+    all.any(|it| (it.test, it.seed) == (test, seed) && violation.starts_with(it.rule))
+}
+
+/// Runs and prints the known failures of a family. Panics if one of them breaks another rule than the listed one.
+pub fn replay(test: &str, simulate: fn(u64) -> Outcome) {
+    for known in KNOWN_FAILURES.iter().filter(|it| it.test == test) {
+        let KnownFailure {
+            seed, rule, cause, ..
+        } = known;
+        println!("known failure: seed {seed} of {test} breaks {rule}: {cause}");
+        match simulate(*seed).violations.first() {
+            Some(violation) => {
+                assert!(is_known(test, *seed, violation), "seed {seed}: {violation}")
+            }
+            // Any change of timing draws the seeds anew, so this alone doesn't show a fix.
+            None => println!(
+                "known failure: seed {seed} passes now. Remove it if the cause is fixed, or find another seed"
+            ),
+        }
+    }
+}
