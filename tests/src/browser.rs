@@ -57,16 +57,14 @@ pub struct Browser {
 }
 
 impl Browser {
-    /// Starts a browser, 1280 pixels wide and light. Returns `None` if Chromium is not installed.
-    pub fn start() -> Option<Self> {
+    /// Starts a browser, 1280 pixels wide and light.
+    pub fn start() -> Self {
         Self::start_by(Command::new("sh"))
     }
 
     /// Does the same by a command that starts `sh`, perhaps in another network.
-    pub fn start_by(mut command: Command) -> Option<Self> {
-        if !Part::Browser.has("chromium") {
-            return None;
-        }
+    pub fn start_by(mut command: Command) -> Self {
+        Part::Browser.require_file("chromium");
         let profile = tempfile::tempdir().unwrap();
         command
             .args(["-c", WITH_PIPES, "sh"])
@@ -102,7 +100,7 @@ impl Browser {
         browser.call("Page.enable", json!({}));
         browser.call("Runtime.enable", json!({}));
         browser.set_look(1280, false);
-        Some(browser)
+        browser
     }
 
     /// Opens a page, and waits until it has loaded.

@@ -22,16 +22,15 @@ pub struct Networks {
 }
 
 impl Networks {
-    /// Returns `None` and reports the test as skipped if the plugins are not installed.
-    pub fn create() -> Option<Self> {
-        if !Part::Containers.has(Path::new(PLUGINS).join("bridge")) {
-            return None;
-        }
+    /// Creates the folders for configurations, plugins and addresses.
+    pub fn create() -> Self {
+        Part::Containers.require_file(Path::new(PLUGINS).join("bridge"));
         let folder = tempfile::tempdir().unwrap();
         for name in ["configs", "plugins", "addresses"] {
             fs::create_dir(folder.path().join(name)).unwrap();
         }
-        Part::Containers.has("iptables").then_some(Self { folder })
+        Part::Containers.require_file("iptables");
+        Self { folder }
     }
 
     /// Returns the path of the folder `configs` or `plugins`, or of a file in it.

@@ -154,12 +154,10 @@ impl Drop for Engine {
 }
 
 impl DockerCluster {
-    /// Starts a cluster. Returns `None` and reports the test as skipped if there is no Docker.
-    pub fn start(flags: &[&str]) -> Option<Self> {
-        if !Part::Containers.has("dockerd") {
-            return None;
-        }
-        let network = Network::create(1)?;
+    /// Starts a cluster.
+    pub fn start(flags: &[&str]) -> Self {
+        Part::Containers.require_file("dockerd");
+        let network = Network::create(1);
         let engine = Engine::start(&network);
         let ip = network.hosts[0].ip;
         let folder = engine.folder.path();
@@ -179,12 +177,12 @@ impl DockerCluster {
             .args(flags);
         let agent = Agent::start(&mut agent, &folder.join("agent"));
         agent.wait_for_line("Registered with master");
-        Some(Self {
+        Self {
             agent,
             master,
             engine,
             network,
-        })
+        }
     }
 
     /// Returns the address of the host on which everything runs.

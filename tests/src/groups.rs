@@ -68,8 +68,8 @@ impl Request for Ask {
 impl GroupSite {
     /// Starts the `programs` in that folder. `host_of` has the number of each agent's host. Only the first agent on a
     /// host answers probes.
-    pub fn start(programs: &Path, host_of: &[usize], flags: &[String]) -> Option<Self> {
-        let machines = Network::create(*host_of.iter().max()? as u8 + 1)?;
+    pub fn start(programs: &Path, host_of: &[usize], flags: &[String]) -> Self {
+        let machines = Network::create(*host_of.iter().max().unwrap() as u8 + 1);
         let (folder, ip) = (tempfile::tempdir().unwrap(), machines.hosts[0].ip);
         let mut master = machines.hosts[0].command(programs.join("mesos-master"));
         master
@@ -107,7 +107,7 @@ impl GroupSite {
         for agent in &agents {
             agent.wait_for_line("Registered with master");
         }
-        Some(Self {
+        Self {
             scheduler: Scheduler::subscribe((ip, MASTER_PORT).into(), &framework_info()),
             agents,
             host_of: host_of.to_vec(),
@@ -115,7 +115,7 @@ impl GroupSite {
             _master: master,
             machines,
             folder,
-        })
+        }
     }
 
     /// Returns the master's address.

@@ -106,26 +106,25 @@ impl Member {
 }
 
 impl HaCluster {
-    /// Starts a cluster and waits until its agents are registered. Returns `None` and reports the test
-    /// as skipped if namespaces or ZooKeeper are missing.
-    pub fn start(agents: usize) -> Option<Self> {
+    /// Starts a cluster and waits until its agents are registered.
+    pub fn start(agents: usize) -> Self {
         Self::start_with(agents, "2secs")
     }
 
     /// Does the same as [`start`](Self::start) with another session timeout of the masters.
-    pub fn start_with(agents: usize, session_timeout: &'static str) -> Option<Self> {
+    pub fn start_with(agents: usize, session_timeout: &'static str) -> Self {
         Self::create(agents, session_timeout, false)
     }
 
     /// Does the same as [`start`](Self::start), but gives agents and the workload a list of the masters.
-    pub fn start_with_list(agents: usize) -> Option<Self> {
+    pub fn start_with_list(agents: usize) -> Self {
         Self::create(agents, "2secs", true)
     }
 
-    fn create(agents: usize, session_timeout: &'static str, lists_masters: bool) -> Option<Self> {
+    fn create(agents: usize, session_timeout: &'static str, lists_masters: bool) -> Self {
         let turn = Turn::wait();
         let count = Member::Agent(agents).index();
-        let network = Network::create(count.try_into().unwrap())?;
+        let network = Network::create(count.try_into().unwrap());
         let servers: Vec<_> = network.hosts[..MASTERS]
             .iter()
             .map(|host| (host.ip.into(), host.wrapper()))
@@ -135,7 +134,7 @@ impl HaCluster {
             .map(|(ip, wrapper)| (*ip, &wrapper[..]))
             .collect();
         let mut cluster = Self {
-            ensemble: Ensemble::start_on(&servers)?,
+            ensemble: Ensemble::start_on(&servers),
             masters: Vec::new(),
             agents: Vec::new(),
             former: Vec::new(),
@@ -152,7 +151,7 @@ impl HaCluster {
             .map(|index| cluster.spawn_agent(Member::Agent(index), AGENT_PORT, AGENT_RESOURCES))
             .collect();
         cluster.wait_for_agents(cluster.leader());
-        Some(cluster)
+        cluster
     }
 
     /// Returns the `zk://` URL of the cluster.

@@ -253,14 +253,12 @@ fn run(command: &mut Command) -> Result<String, String> {
 }
 
 impl Network {
-    /// Creates `count` hosts. Returns `None` and reports the test as skipped if this isn't possible.
-    pub fn create(count: u8) -> Option<Self> {
-        if !Part::Root.has("nft") {
-            return None;
-        }
+    /// Creates `count` hosts.
+    pub fn create(count: u8) -> Self {
+        Part::Root.require_file("nft");
         let network = Self::try_create(count).expect("network namespaces don't work here");
         network.try_heal().expect("nftables doesn't work here");
-        Some(network)
+        network
     }
 
     fn try_create(count: u8) -> Result<Self, String> {
@@ -339,66 +337,5 @@ impl Drop for Network {
         self.hosts.iter().for_each(Host::remove);
         let _ = ip(&format!("link del mesos{}", self.number));
         let _ = ip(&format!("netns del mesos{}-0", self.number));
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::io::ErrorKind;
-    use std::net::TcpStream;
-    use std::time::Duration;
-
-    use super::*;
-
-    #[test]
-    fn a_host_can_be_cut_off_and_return() {
-        let Some(network) = Network::create(2) else {
-            return;
-        };
-        let [one, two] = &network.hosts[..] else {
-            panic!("two hosts")
-        };
-        let connect = |from: &Host| {
-            let script = format!("true <> /dev/tcp/{}/1; true", two.ip);
-            let mut command = from.command("timeout");
-            command.args(["2", "bash", "-c", &script]);
-            Process::start(&mut command).wait().code()
-        };
-        // Nobody listens, so a packet that arrives is answered at once.
-        assert_eq!(connect(one), Some(0));
-        network.isolate(&[0]);
-        assert_eq!(connect(one), Some(124));
-        let from_here = TcpStream::connect_timeout(&(two.ip, 1).into(), Duration::from_secs(5));
-        assert_eq!(from_here.unwrap_err().kind(), ErrorKind::ConnectionRefused);
-        network.heal();
-        assert_eq!(connect(one), Some(0));
-
-        let [first, second] = [(); 2].map(|()| Cut::between(&[one], &[two]));
-        first.heal();
-        assert_eq!(connect(one), Some(124));
-        second.heal();
-        assert_eq!(connect(one), Some(0));
-    }
-
-    #[test]
-    fn a_reboot_ends_processes_and_changes_the_boot_id() {
-        let Some(network) = Network::create(1) else {
-            return;
-        };
-        let (host, folder) = (&network.hosts[0], tempfile::tempdir().unwrap());
-        let boot = Boot::begin(host, folder.path());
-        let mut command = boot.command("sh");
-        command.args(["-c", "cat /proc/sys/kernel/random/boot_id; exec sleep 1000"]);
-        let mut first = Process::start(&mut command);
-        let id = first.line(0);
-        host.power_off();
-        assert!(!first.wait().success());
-
-        host.power_on();
-        let _next = Boot::begin(host, folder.path());
-        let next_id = Process::start(&mut command).line(0);
-        assert!(next_id != id && next_id.len() == id.len(), "{next_id}");
-        let from_here = TcpStream::connect_timeout(&(host.ip, 1).into(), Duration::from_secs(5));
-        assert_eq!(from_here.unwrap_err().kind(), ErrorKind::ConnectionRefused);
     }
 }

@@ -32,7 +32,7 @@ pub struct Machines {
     machines: BTreeMap<u8, Machine>,
     /// Seconds by which the clock of a new machine is ahead.
     clock_offset: i64,
-    site: Site,
+    site: Namespaces,
     cgroup: String,
     /// The process that removes the site when its input ends.
     keeper: Process,
@@ -45,7 +45,7 @@ pub struct Machine {
     number: u8,
     /// Seconds by which its wall clock is ahead.
     clock_offset: i64,
-    site: Site,
+    site: Namespaces,
     /// The process that runs while the machine is on.
     boot: Option<Process>,
 }
@@ -61,11 +61,11 @@ pub struct Outcome {
 
 /// The ID of the process that has the namespaces of all machines.
 #[derive(Clone, Copy)]
-struct Site(u32);
+struct Namespaces(u32);
 
-// === impl Site ===
+// === impl Namespaces ===
 
-impl Site {
+impl Namespaces {
     /// Starts a function of the script.
     fn start(self, arguments: &[&str]) -> Process {
         let mut nsenter = Command::new("nsenter");
@@ -84,12 +84,9 @@ impl Site {
 
 impl Machines {
     /// Boots the machines 1 to `count`. Each has the `.deb` in `/root`, and apt can install `zookeeper` and `zookeeperd`.
-    /// Returns `None` and reports the test as skipped if this isn't possible.
-    pub fn start(count: u8, package: &Path) -> Option<Self> {
+    pub fn start(count: u8, package: &Path) -> Self {
         static SITES: AtomicUsize = AtomicUsize::new(0);
-        if !Part::Machines.has(SYSTEM) {
-            return None;
-        }
+        Part::Machines.require_file(SYSTEM);
         // Several sites at a time would starve each other, and the other tests.
         let turn = crate::once::lock("machines");
         let number = SITES.fetch_add(1, Ordering::Relaxed);
@@ -101,7 +98,7 @@ impl Machines {
         let mut machines = Self {
             machines: BTreeMap::new(),
             clock_offset: 0,
-            site: Site(opened.trim_start_matches("opened ").parse().unwrap()),
+            site: Namespaces(opened.trim_start_matches("opened ").parse().unwrap()),
             cgroup,
             keeper,
             input: Some(input),
@@ -110,7 +107,7 @@ impl Machines {
         let package = package.canonicalize().unwrap();
         machines.site.call(&["prepare", package.to_str().unwrap()]);
         (1..=count).for_each(|number| machines.install(number));
-        Some(machines)
+        machines
     }
 
     /// Returns the name of the cgroup, at the top of each hierarchy, that has all machines.

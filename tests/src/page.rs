@@ -55,7 +55,7 @@ struct Shown {
 }
 
 impl Page {
-    /// Reads a page. Returns `None` if it has no commands, or this run leaves out what it needs.
+    /// Reads a page. Returns `None` if it has no commands.
     pub fn read(path: &Path) -> Option<Self> {
         Self::parse(&fs::read_to_string(path).unwrap())
     }
@@ -82,8 +82,7 @@ impl Page {
                 Some(("login", "own")) => script += "unset MESOS_LOGIN\n",
                 Some(("saved as", name)) => file = Some(name),
                 Some(("not run", _)) => is_skipped = true,
-                Some(("needs", file)) if !Part::Manual.has(file) => return None,
-                Some(("needs", _)) => {}
+                Some(("needs", file)) => Part::Manual.require_file(file),
                 Some(("runs in", _)) => break,
                 Some(("on", _)) => _ = lines.find(|line| is_heading(line)),
                 Some((other, _)) => panic!("unknown comment '{other}'"),

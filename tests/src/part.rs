@@ -1,7 +1,4 @@
-//! The parts of the test suite that need more than our own programs.
-//!
-//! A test, or a helper that it calls, asks for each part that it needs, and returns early without it. `./test` counts
-//! such a test as skipped. So nobody keeps a list of the tests in a part.
+//! Checks that a test has what its folder promises. `./test` selects tests by their paths: see `tests/README.md`.
 
 use std::env;
 use std::io::{self, Write as _};
@@ -37,46 +34,35 @@ impl Part {
         format!("{self:?}").to_lowercase()
     }
 
-    /// Returns whether this run has the part. If not, reports the calling test as left out.
-    ///
-    /// Without `./test` all parts are selected, since cargo would count a test that returns early as passed.
-    #[must_use]
-    pub fn is_selected(self) -> bool {
+    /// Panics without root, or if a plain `./test` has started the caller, which is then in the wrong folder.
+    #[track_caller]
+    pub fn require(self) {
         let name = self.name();
-        if env::var("TEST_PARTS").is_ok_and(|parts| !parts.split(' ').any(|it| it == name)) {
-            report(&name);
-            return false;
-        }
+        assert!(
+            !env::var("TEST_PARTS").is_ok_and(|parts| parts.is_empty()),
+            "this test needs the part '{name}': move it to that folder, as tests/README.md says"
+        );
         let is_root = rustix::process::geteuid().is_root();
         assert!(is_root, "this test needs root: run `./test {name}` as root");
-        true
     }
 
-    /// Does the same as [`is_selected`](Self::is_selected), and panics if a selected part lacks a program or a file.
-    #[must_use]
-    pub fn has(self, tool: impl AsRef<Path>) -> bool {
-        if !self.is_selected() {
-            return false;
-        }
-        let (tool, folders) = (tool.as_ref(), env::var_os("PATH").unwrap_or_default());
+    /// Does the same as [`require`](Self::require), and panics if a file is missing. A plain name is sought in `PATH`.
+    #[track_caller]
+    pub fn require_file(self, file: impl AsRef<Path>) {
+        self.require();
+        let (file, folders) = (file.as_ref(), env::var_os("PATH").unwrap_or_default());
         assert!(
-            tool.exists() || env::split_paths(&folders).any(|it| it.join(tool).exists()),
+            file.exists() || env::split_paths(&folders).any(|it| it.join(file).exists()),
             "{} is missing: `tests/install-tools {}` installs it",
-            tool.display(),
+            file.display(),
             self.name()
         );
-        true
     }
 }
 
 /// Reports the calling test as left out, because this machine lacks something that can't be installed. Panics on CI.
 pub fn leave_out(lack: &str) {
     assert!(env::var_os("CI").is_none(), "CI must not lack {lack}");
-    report(lack);
-}
-
-/// Prints the line that `tests/report` looks for.
-fn report(need: &str) {
-    // The test harness hides the output of `eprintln!` for tests that pass.
-    let _ = writeln!(io::stderr(), "left out, since it needs: {need}");
+    // `tests/report` looks for this line. The test harness would hide the output of `eprintln!`.
+    let _ = writeln!(io::stderr(), "left out, since it needs: {lack}");
 }

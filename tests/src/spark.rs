@@ -18,23 +18,25 @@ pub struct Spark {
 }
 
 impl Spark {
-    /// Finds the installation. If there is none, reports the test as skipped.
-    pub fn find() -> Option<Self> {
+    /// Finds the installation.
+    pub fn find() -> Self {
         // Below target/, next to the output of cargo.
-        let environment = program("mesos-master").ancestors().nth(2)?.join("spark");
+        let environment = program("mesos-master")
+            .ancestors()
+            .nth(2)
+            .unwrap()
+            .join("spark");
         let versions = std::fs::read_dir(environment.join("lib"));
         let mut versions = versions.into_iter().flatten().flatten();
         let home = versions
             .next()
             .map(|it| it.path().join("site-packages/pyspark"));
         let spark = home.filter(|home| home.exists());
-        if !Part::Java.has(environment.join("bin/spark-submit")) {
-            return None;
-        }
-        Some(Self {
+        Part::Java.require_file(environment.join("bin/spark-submit"));
+        Self {
             environment,
             home: spark.unwrap(),
-        })
+        }
     }
 
     /// Returns the folder with its programs and libraries.

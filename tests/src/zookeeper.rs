@@ -77,9 +77,10 @@ fn free_port() -> u16 {
         .unwrap()
 }
 
-/// Returns whether ZooKeeper is installed. If not, reports the test as skipped.
-pub fn is_installed() -> bool {
-    Part::ZooKeeper.has(JARS[0]) && Part::ZooKeeper.has("java")
+/// Panics unless ZooKeeper is installed.
+pub fn require_installed() {
+    Part::ZooKeeper.require_file(JARS[0]);
+    Part::ZooKeeper.require_file("java");
 }
 
 /// Writes the `zoo.cfg` of a server, with `more` lines.
@@ -104,28 +105,26 @@ fn spawn(wrapper: &[String], class_path: &str, folder: &Path) -> Process {
 }
 
 impl ZooKeeperServer {
-    /// Starts a single server and waits until it serves. Returns `None` and reports the test as
-    /// skipped if ZooKeeper isn't installed.
-    pub fn start() -> Option<Self> {
+    /// Starts a single server and waits until it serves.
+    pub fn start() -> Self {
         Self::with_config("")
     }
 
     /// Starts a single server with more lines in its `zoo.cfg`, which override the usual ones.
-    pub fn with_config(more: &str) -> Option<Self> {
+    pub fn with_config(more: &str) -> Self {
         let host: (IpAddr, &[&str]) = (Ipv4Addr::LOCALHOST.into(), &[]);
-        Ensemble::configured(&[host], more)?.servers.pop()
+        Ensemble::configured(&[host], more).servers.remove(0)
     }
 
-    /// Starts a server of ZooKeeper 3.4 and waits until it serves. Returns `None` and reports the test
-    /// as skipped if there is none.
-    pub fn version_3_4() -> Option<Self> {
-        let jar = program("mesos-master").ancestors().nth(2)?.join(JAR_3_4);
-        if !Part::ZooKeeper.has(&jar) {
-            return None;
-        }
-        if !is_installed() {
-            return None;
-        }
+    /// Starts a server of ZooKeeper 3.4 and waits until it serves.
+    pub fn version_3_4() -> Self {
+        let jar = program("mesos-master")
+            .ancestors()
+            .nth(2)
+            .unwrap()
+            .join(JAR_3_4);
+        Part::ZooKeeper.require_file(&jar);
+        require_installed();
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, free_port()));
         let folder = tempfile::tempdir().unwrap();
         write_config(folder.path(), address, "");
@@ -134,13 +133,13 @@ impl ZooKeeperServer {
         // A single server of this version logs nothing when it is ready.
         let url = format!("zk://{address}").parse().unwrap();
         actors::runtime::run(zookeeper::open(&url, EVENT_TIMEOUT).connect()).unwrap();
-        Some(Self {
+        Self {
             process,
             address,
             wrapper: Vec::new(),
             class_path,
             folder,
-        })
+        }
     }
 
     /// Panics if a client has sent a request that ZooKeeper 3.4 doesn't know.
@@ -151,7 +150,7 @@ impl ZooKeeperServer {
 
     /// Starts a single server that also has a port for encrypted connections of clients with a certificate.
     /// Returns the address of that port.
-    pub fn encrypted(certificates: &Certificates) -> Option<(Self, SocketAddr)> {
+    pub fn encrypted(certificates: &Certificates) -> (Self, SocketAddr) {
         let read = |file| fs::read_to_string(certificates.path(file)).unwrap();
         let identity = certificates.path("zookeeper.pem");
         fs::write(&identity, read("node.key") + &read("node.pem")).unwrap();
@@ -165,7 +164,7 @@ impl ZooKeeperServer {
             identity.display(),
             certificates.path("ca.pem").display(),
         );
-        Some((Self::with_config(&more)?, address))
+        (Self::with_config(&more), address)
     }
 
     /// Returns the address for clients.
@@ -217,24 +216,21 @@ impl ZooKeeperServer {
 }
 
 impl Ensemble {
-    /// Starts servers on 127.0.0.1 and waits until all of them serve. Returns `None` and reports the
-    /// test as skipped if ZooKeeper isn't installed.
-    pub fn start(count: usize) -> Option<Self> {
+    /// Starts servers on 127.0.0.1 and waits until all of them serve.
+    pub fn start(count: usize) -> Self {
         let host: (IpAddr, &[&str]) = (Ipv4Addr::LOCALHOST.into(), &[]);
         Self::start_on(&vec![host; count])
     }
 
     /// Starts a server for each IP address. If the words that follow it aren't empty, they are a
     /// command that runs the server, such as `ip netns exec NAME`.
-    pub fn start_on(hosts: &[(IpAddr, &[&str])]) -> Option<Self> {
+    pub fn start_on(hosts: &[(IpAddr, &[&str])]) -> Self {
         Self::configured(hosts, "")
     }
 
     /// Starts servers with additional lines in their configuration.
-    fn configured(hosts: &[(IpAddr, &[&str])], more: &str) -> Option<Self> {
-        if !is_installed() {
-            return None;
-        }
+    fn configured(hosts: &[(IpAddr, &[&str])], more: &str) -> Self {
+        require_installed();
         let mut peers = String::new();
         for (number, (ip, _)) in (1..).zip(hosts) {
             let (data, election) = (free_port(), free_port());
@@ -261,7 +257,7 @@ impl Ensemble {
         for server in &ensemble.servers {
             server.wait_until_serving();
         }
-        Some(ensemble)
+        ensemble
     }
 
     /// Returns the `zk://` URL of a path, such as `/mesos`, with the addresses of all servers.
@@ -274,24 +270,5 @@ impl Ensemble {
     pub fn leader(&self) -> usize {
         let leads = |server: &ZooKeeperServer| server.is_leader();
         self.servers.iter().position(leads).expect("a leader")
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_ensemble_replaces_its_leader() {
-        let Some(mut ensemble) = Ensemble::start(3) else {
-            return;
-        };
-        let leader = ensemble.leader();
-        let former = &mut ensemble.servers[leader];
-        former.kill();
-        former.restart();
-        former.wait_until_serving();
-        let leaders = ensemble.servers.iter().filter(|server| server.is_leader());
-        assert_eq!(leaders.count(), 1);
     }
 }

@@ -209,20 +209,22 @@ mod tests {
         assert_eq!(fs::read_to_string(path("stdout")).unwrap(), "end");
     }
 
-    #[test]
-    #[ignore = "needs root: ./test root"]
-    fn a_log_is_rotated_after_a_change_of_its_owner() {
-        if !::tests::Part::Root.is_selected() {
-            return;
+    mod root {
+        use super::*;
+
+        #[test]
+        #[ignore = "needs root: ./test root"]
+        fn a_log_is_rotated_after_a_change_of_its_owner() {
+            ::tests::Part::Root.require();
+            let sandbox = tempfile::tempdir().unwrap();
+            let log = sandbox.path().join("stdout");
+            fs::write(&log, "long").unwrap();
+            std::os::unix::fs::chown(&log, Some(1234), None).unwrap();
+            std::os::unix::fs::chown(sandbox.path(), Some(2345), None).unwrap();
+            rotate(&File::open(sandbox.path()).unwrap().into(), ONE_PART).unwrap();
+            assert_eq!(fs::read(log).unwrap(), b"");
+            assert_eq!(fs::read(sandbox.path().join("stdout.1")).unwrap(), b"long");
         }
-        let sandbox = tempfile::tempdir().unwrap();
-        let log = sandbox.path().join("stdout");
-        fs::write(&log, "long").unwrap();
-        std::os::unix::fs::chown(&log, Some(1234), None).unwrap();
-        std::os::unix::fs::chown(sandbox.path(), Some(2345), None).unwrap();
-        rotate(&File::open(sandbox.path()).unwrap().into(), ONE_PART).unwrap();
-        assert_eq!(fs::read(log).unwrap(), b"");
-        assert_eq!(fs::read(sandbox.path().join("stdout.1")).unwrap(), b"long");
     }
 
     #[test]

@@ -694,25 +694,27 @@ mod tests {
         assert!(is_refused("/frameworks/f/stdout"));
     }
 
-    #[test]
-    #[ignore = "needs root: ./test root"]
-    fn hard_links_to_unreadable_files_are_refused() {
-        if !::tests::Part::Root.is_selected() {
-            return;
+    mod root {
+        use super::*;
+
+        #[test]
+        #[ignore = "needs root: ./test root"]
+        fn hard_links_to_unreadable_files_are_refused() {
+            ::tests::Part::Root.require();
+            const NOBODY: u32 = 65534;
+            let (work, sandbox, roots) = sandbox_and_secret();
+            let secret = work.path().join("root/file");
+            fs::hard_link(&secret, sandbox.join("stolen")).unwrap();
+            std::os::unix::fs::chown(&sandbox, Some(NOBODY), None).unwrap();
+            let read = |mode| {
+                let mode = std::os::unix::fs::PermissionsExt::from_mode(mode);
+                fs::set_permissions(&secret, mode).unwrap();
+                roots.read(None, "/s/stolen", 0, None)
+            };
+            let error = read(0o600).unwrap_err().to_string();
+            assert!(error.contains("Permission denied"), "{error}");
+            assert_eq!(read(0o644).unwrap().1, b"no");
         }
-        const NOBODY: u32 = 65534;
-        let (work, sandbox, roots) = sandbox_and_secret();
-        let secret = work.path().join("root/file");
-        fs::hard_link(&secret, sandbox.join("stolen")).unwrap();
-        std::os::unix::fs::chown(&sandbox, Some(NOBODY), None).unwrap();
-        let read = |mode| {
-            let mode = std::os::unix::fs::PermissionsExt::from_mode(mode);
-            fs::set_permissions(&secret, mode).unwrap();
-            roots.read(None, "/s/stolen", 0, None)
-        };
-        let error = read(0o600).unwrap_err().to_string();
-        assert!(error.contains("Permission denied"), "{error}");
-        assert_eq!(read(0o644).unwrap().1, b"no");
     }
 
     #[test]

@@ -44,9 +44,7 @@ async fn names(session: &Arc<dyn Session>) -> Vec<String> {
 
 #[tokio::test]
 async fn nodes_are_written_by_version() {
-    let Some(server) = ZooKeeperServer::start() else {
-        return;
-    };
+    let server = ZooKeeperServer::start();
     let session = connect(&server.url("/some/path")).await;
     let create = |data| session.create("node", data, NodeKind::Persistent);
     assert_eq!(create(b"old").await.unwrap(), "node");
@@ -70,9 +68,7 @@ async fn nodes_are_written_by_version() {
 
 #[tokio::test]
 async fn a_name_that_does_not_resolve_is_skipped() {
-    let Some(server) = ZooKeeperServer::start() else {
-        return;
-    };
+    let server = ZooKeeperServer::start();
     // The label is too long for DNS, so no name server is asked.
     let unknown = format!("{}.invalid", "x".repeat(64));
     let session = connect(&format!("zk://{unknown},{}/mesos", server.address())).await;
@@ -85,9 +81,7 @@ async fn a_name_that_does_not_resolve_is_skipped() {
 
 #[tokio::test]
 async fn clusters_share_an_ensemble() {
-    let Some(server) = ZooKeeperServer::start() else {
-        return;
-    };
+    let server = ZooKeeperServer::start();
     for path in ["/one", "/two", ""] {
         let session = connect(&server.url(path)).await;
         let created = session.create("/node", b"", NodeKind::Persistent).await;
@@ -99,9 +93,7 @@ async fn clusters_share_an_ensemble() {
 
 #[tokio::test]
 async fn ephemeral_nodes_end_with_their_session() {
-    let Some(server) = ZooKeeperServer::start() else {
-        return;
-    };
+    let server = ZooKeeperServer::start();
     let url = server.url("/mesos");
     let (one, two) = (connect(&url).await, connect(&url).await);
     let (none, change) = one.children("").await.unwrap();
@@ -123,9 +115,7 @@ async fn ephemeral_nodes_end_with_their_session() {
 
 #[tokio::test]
 async fn credentials_protect_nodes() {
-    let Some(server) = ZooKeeperServer::start() else {
-        return;
-    };
+    let server = ZooKeeperServer::start();
     let url = |user: &str| server.url("/mesos").replace("//", &format!("//{user}@"));
     // Agents have no credentials, and may be the first to connect.
     connect(&server.url("/mesos")).await;
@@ -150,9 +140,7 @@ async fn credentials_protect_nodes() {
 #[tokio::test]
 async fn watches_that_nobody_awaits_do_no_harm_on_zookeeper_3_4() {
     let start = tokio::task::spawn_blocking(ZooKeeperServer::version_3_4);
-    let Some(server) = start.await.unwrap() else {
-        return;
-    };
+    let server = start.await.unwrap();
     let session = connect(&server.url("/mesos")).await;
     for name in ["a", "b", "c"] {
         drop(session.children("").await.unwrap());
@@ -171,9 +159,7 @@ async fn watches_that_nobody_awaits_do_no_harm_on_zookeeper_3_4() {
 
 #[tokio::test]
 async fn a_session_survives_a_restart_of_its_server() {
-    let Some(mut server) = ZooKeeperServer::start() else {
-        return;
-    };
+    let mut server = ZooKeeperServer::start();
     let url = server.url("/mesos").replace("//", "//user:password@");
     let session = connect(&url).await;
     let member = session.create("member_", b"", NodeKind::EphemeralSequential);
@@ -191,9 +177,7 @@ async fn a_session_survives_a_restart_of_its_server() {
 
 #[tokio::test]
 async fn requests_to_a_silent_server_fail() {
-    let Some(server) = ZooKeeperServer::start() else {
-        return;
-    };
+    let server = ZooKeeperServer::start();
     let session = connect(&server.url("/mesos")).await;
     server.pause();
     let create = || session.create("node", b"", NodeKind::Persistent);
@@ -206,9 +190,7 @@ async fn requests_to_a_silent_server_fail() {
 
 #[tokio::test]
 async fn a_session_expires_without_a_server() {
-    let Some(server) = ZooKeeperServer::start() else {
-        return;
-    };
+    let server = ZooKeeperServer::start();
     // A new server loads its classes for the first session, which can take longer than the short timeout.
     connect(&server.url("/mesos")).await;
     let url = server.url("/mesos").parse().unwrap();
@@ -226,9 +208,7 @@ async fn a_session_expires_without_a_server() {
 
 #[tokio::test]
 async fn a_session_moves_to_another_server() {
-    let Some(mut ensemble) = Ensemble::start(3) else {
-        return;
-    };
+    let mut ensemble = Ensemble::start(3);
     let session = connect(&ensemble.url("/mesos")).await;
     for (index, node) in ["a", "b", "c"].into_iter().enumerate() {
         ensemble.servers[index].kill();

@@ -131,7 +131,7 @@ fn a_new_line_never_overrides_one_of_the_operator() {
 fn the_files_of_1_12_are_those_in_its_fixture() {
     for (number, count) in [(1, 52), (4, 19)] {
         let root = tempfile::tempdir().unwrap();
-        let fixture = format!("../tests/tests/system/release/e5749981/cluster/{number}.tar.gz");
+        let fixture = format!("../tests/releases/e5749981/cluster/{number}.tar.gz");
         let mut tar = std::process::Command::new("tar");
         crate::services::run(
             tar.args(["-xf", &fixture, "-C"])

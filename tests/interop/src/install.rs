@@ -24,11 +24,10 @@ pub struct Mesos {
 }
 
 impl Mesos {
-    /// Installs Apache Mesos if necessary. Returns `None` if this run leaves it out.
-    pub fn install() -> Option<Self> {
-        Part::Apache
-            .is_selected()
-            .then(|| install().expect("can't install Apache Mesos 1.11.0"))
+    /// Installs Apache Mesos if necessary.
+    pub fn install() -> Self {
+        Part::Apache.require();
+        install().expect("can't install Apache Mesos 1.11.0")
     }
 
     /// Returns the same installation with OpenSSL, which the others lack, and with additional variables in the form

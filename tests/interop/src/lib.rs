@@ -1,8 +1,5 @@
 //! Runs the master, agents and scheduler driver of Apache Mesos 1.11.0 from its PyPI package, to
 //! test mixed clusters.
-//!
-//! If the installation is impossible (without CPython 2.7 or network access), [`Mesos::install`]
-//! reports the test as skipped.
 
 mod driver;
 pub mod ear;

@@ -42,20 +42,20 @@ pub struct Registry {
 }
 
 impl Registry {
-    /// Starts an open registry. Returns `None` and reports the test as skipped if it is not installed.
-    pub fn start() -> Option<Self> {
+    /// Starts an open registry.
+    pub fn start() -> Self {
         Self::start_with(&Access::default())
     }
 
     /// Starts a protected registry.
-    pub fn start_with(access: &Access) -> Option<Self> {
-        let has_program = Part::Containers.has(PROGRAM);
-        has_program.then(|| Self::serve(Command::new(PROGRAM), Ipv4Addr::LOCALHOST, access))
+    pub fn start_with(access: &Access) -> Self {
+        Part::Containers.require_file(PROGRAM);
+        Self::serve(Command::new(PROGRAM), Ipv4Addr::LOCALHOST, access)
     }
 
     /// Starts an open registry at a machine's address. It is cut off for good when that machine is turned off.
     pub fn start_on(machine: &Machine) -> Self {
-        assert!(Part::Machines.has(PROGRAM));
+        Part::Machines.require_file(PROGRAM);
         Self::serve(
             machine.in_network(PROGRAM),
             machine.ip(),

@@ -1,7 +1,7 @@
 //! Fails if a public signature of a released library has changed.
 //!
 //! Each release has a list of the signatures that it added. A line names no module or crate, so items can move;
-//! `system/release/libraries.rs` checks their paths. `SIGNATURES=FILE` writes the lines that no release has yet.
+//! `system/loopback/earlier_releases/libraries.rs` checks their paths. `SIGNATURES=FILE` writes the lines that no release has yet.
 
 mod list;
 
@@ -47,7 +47,7 @@ fn no_signature_of_a_release_has_changed() {
     let sources = sources.filter(|it| it.extension().is_some_and(|it| it == "rs"));
     let present: BTreeSet<_> = sources.flat_map(|it| signatures(&read(it))).collect();
 
-    let lists = files(root.join("tests/tests/system/release")).into_iter();
+    let lists = files(root.join("tests/releases")).into_iter();
     let lists: String = lists
         .filter(|it| it.ends_with("signatures.txt"))
         .map(read)

@@ -1,44 +1,9 @@
-//! Tests with real processes. They share one program, so that it is linked once, and so that a test
-//! runs while others wait.
+//! Tests with real processes, in folders by what they need: see `tests/README.md`.
+//!
+//! They share one program, so that it is linked once. A folder may use the helpers of those that need less.
 
-mod addresses;
-mod authentication;
-mod authorization;
-mod batches;
-mod certificate_checks;
-mod docker;
-mod docs;
-mod domain_socket;
-mod encryption;
-mod failover;
-mod frameworks;
-mod image_tasks;
-mod inside_containers;
-mod introspection;
-mod isolation;
-mod java;
-mod kit;
-mod limits;
-mod long_run;
-mod lost_tasks;
-mod mesos;
-mod monitoring;
-mod networks;
-mod packages;
-mod pages;
-mod programs;
-mod published_clients;
-mod reads;
-mod reconfiguration;
-mod recovery;
-mod refusals;
-mod refused_tasks;
-mod registry;
+mod loopback;
+mod machines;
 mod release;
-mod scheduler_api;
-mod shared_executors;
-mod shortages;
-mod soak;
-mod tasks;
-mod teams;
-mod volumes;
+mod root;
+mod tools;

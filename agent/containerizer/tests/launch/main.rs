@@ -7,24 +7,18 @@
 )]
 
 mod attacks;
-mod cgroups;
-mod cgroups_2;
-mod docker_volumes;
 mod ending;
 mod fetching;
-mod folders;
-mod gpus;
-mod images;
 mod isolators;
 mod limits;
 mod linux_info;
 mod nested;
 mod persistent_volumes;
 mod recovery;
-mod runtimes;
+mod root;
 mod starting;
+mod tools;
 mod users;
-mod volumes;
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
@@ -41,8 +35,6 @@ use messages::v1;
 use model::resources::Resources;
 use nix::sys::signal::{SigHandler, Signal, signal};
 use tempfile::TempDir;
-
-use tests::Part;
 
 const MEGABYTE: u64 = 1 << 20;
 
@@ -246,10 +238,6 @@ impl Drop for Fixture {
 
 fn is_root() -> bool {
     nix::unistd::Uid::effective().is_root()
-}
-
-fn has_root() -> bool {
-    Part::Root.is_selected()
 }
 
 /// Parses resources such as `cpus:1;mem:64`.

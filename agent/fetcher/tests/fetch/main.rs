@@ -8,10 +8,12 @@
 
 mod image_store;
 mod makers;
+mod root;
 mod sources;
+mod tools;
 
 use std::ffi::OsString;
-use std::fs::{self, File};
+use std::fs::{self};
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
@@ -23,8 +25,6 @@ use messages::fetcher::fetcher_info::{Item, item::Action};
 use messages::v1::DurationInfo;
 use messages::v1::command_info::Uri;
 use tempfile::TempDir;
-
-use tests::Part;
 
 struct Fixture {
     work: TempDir,
@@ -587,42 +587,4 @@ fn an_entry_with_a_huge_name_is_refused() {
     let path = fixture.source("a.tar", &archive);
     let outcome = fixture.fetch(uri(path));
     assert!(outcome.reason().contains("too long"), "{}", outcome.log);
-}
-
-#[test]
-fn files_are_fetched_as_the_tasks_user() {
-    if !Part::Root.is_selected() {
-        return;
-    }
-    let mut fixture = Fixture::new();
-    let daemon = nix::unistd::User::from_name("daemon").unwrap().unwrap();
-    std::os::unix::fs::chown(fixture.inside(""), Some(daemon.uid.as_raw()), None).unwrap();
-    fixture.info.user = Some("daemon".into());
-    // The sandbox is below a folder that the user can't access. The sources are elsewhere.
-    let sources = tempfile::tempdir().unwrap();
-    fs::set_permissions(sources.path(), fs::Permissions::from_mode(0o755)).unwrap();
-    let source = |name: &str, mode| {
-        let path = sources.path().join(name);
-        let mut file = File::create(&path).unwrap();
-        file.write_all(b"text").unwrap();
-        file.set_permissions(fs::Permissions::from_mode(mode))
-            .unwrap();
-        path.display().to_string()
-    };
-    fixture.fetch_well(uri(source("open", 0o644)));
-    let owner = |path: &Path| fs::metadata(path).unwrap().uid();
-    assert_eq!(owner(&fixture.inside("open")), daemon.uid.as_raw());
-    let outcome = fixture.fetch(uri(source("secret", 0o600)));
-    assert!(
-        outcome.reason().contains("Permission denied"),
-        "{}",
-        outcome.log
-    );
-
-    fixture.info.user = Some("no-such-user".into());
-    let outcome = fixture.fetch(uri(source("open", 0o644)));
-    assert_eq!(
-        outcome.reason(),
-        "cannot become user 'no-such-user': there is no such user"
-    );
 }

@@ -19,9 +19,7 @@ const SESSION_TIMEOUT: f64 = 10.0;
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 pub fn run(side: Side<'_>) -> Result<Figures> {
-    let Some(zookeeper) = ZooKeeperServer::start() else {
-        return Ok(Figures::new());
-    };
+    let zookeeper = ZooKeeperServer::start();
     let url = zookeeper.url("/mesos");
     let mut masters = Vec::new();
     for _ in 0..MASTERS {

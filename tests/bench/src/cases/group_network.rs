@@ -31,10 +31,9 @@ struct Route {
 
 pub fn run(_: Side<'_>) -> Result<Figures> {
     let programs = std::env::current_exe()?.with_file_name("");
-    let networks = Networks::create().ok_or("it needs CNI plugins")?;
+    let networks = Networks::create();
     networks.add_bridge("out", 1);
-    let mut site =
-        GroupSite::start(&programs, &[0, 1], &networks.flags()).ok_or("it needs root")?;
+    let mut site = GroupSite::start(&programs, &[0, 1], &networks.flags());
     let starting: Vec<_> = (0..STARTS).map(|it| format!("start{it}")).collect();
     let mut members = vec![("client", 0, 11), ("near", 0, 12), ("far", 1, 13)];
     members.extend(
@@ -56,7 +55,7 @@ pub fn run(_: Side<'_>) -> Result<Figures> {
         address: address(last),
     };
 
-    let bridge = Network::create(2).ok_or("it needs root")?;
+    let bridge = Network::create(2);
     let plain = Route {
         client: bridge.hosts[0].namespace_file(),
         server: bridge.hosts[1].namespace_file(),

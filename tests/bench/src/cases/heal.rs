@@ -30,9 +30,7 @@ pub fn run(side: Side<'_>) -> Result<Figures> {
         eprintln!("bench: heal is left out: it needs --package");
         return Ok(Figures::new());
     };
-    let Some(mut machines) = Machines::start(LAPTOP, package) else {
-        return Ok(Figures::new());
-    };
+    let mut machines = Machines::start(LAPTOP, package);
     Guide::read("docs/operate/installing.md").follow("Three servers", &machines);
     let laptop = &machines[LAPTOP];
     laptop.wait_until("[ $(mesos agents | grep -c ' active') = 4 ]");

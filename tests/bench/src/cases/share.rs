@@ -26,7 +26,7 @@ const PAUSE: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 
-struct Site {
+struct BusyCluster {
     master: SocketAddr,
     folder: PathBuf,
 }
@@ -41,7 +41,7 @@ pub fn run(side: Side<'_>) -> Result<Figures> {
 }
 
 fn measure(side: Side<'_>, resources: &str) -> Result<Figures> {
-    let site = Site {
+    let site = BusyCluster {
         master: free_address()?,
         folder: tempfile::tempdir_in(side.folder)?.keep(),
     };
@@ -108,7 +108,7 @@ fn wait_until(mut condition: impl FnMut() -> bool) -> Result<f64> {
     Ok(started.elapsed().as_secs_f64())
 }
 
-impl Site {
+impl BusyCluster {
     fn mesos(&self, arguments: &[&str]) -> Result<String> {
         let mut command = Command::new(std::env::current_exe()?.with_file_name("mesos"));
         output(

@@ -29,9 +29,7 @@ fn running(cluster: &Cluster) -> BTreeSet<String> {
 
 #[test]
 fn fifty_agents_run_tasks_and_reregister_after_interruptions() {
-    let Some(mesos) = Mesos::install() else {
-        return;
-    };
+    let mesos = Mesos::install();
     // Mark agents unreachable after 3 seconds instead of the default 75.
     let mut cluster =
         Cluster::master(&["--agent_ping_timeout=1secs", "--max_agent_ping_timeouts=3"]);

@@ -22,9 +22,7 @@ fn write(folder: &Path, name: &str, content: &str) -> String {
 
 #[test]
 fn agents_and_drivers_of_apache_mesos_log_in() {
-    let Some(mesos) = Mesos::install() else {
-        return;
-    };
+    let mesos = Mesos::install();
     let folder = tempfile::tempdir().unwrap();
     let path = write(folder.path(), "credentials", MASTER);
     let cluster = Cluster::master(&[
@@ -53,9 +51,7 @@ fn agents_and_drivers_of_apache_mesos_log_in() {
 
 #[test]
 fn our_agent_logs_in_to_apache_mesos() {
-    let Some(mesos) = Mesos::install() else {
-        return;
-    };
+    let mesos = Mesos::install();
     let folder = tempfile::tempdir().unwrap();
     let path = write(folder.path(), "credentials", MASTER);
     let flags = [

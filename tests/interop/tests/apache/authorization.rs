@@ -94,9 +94,7 @@ fn answers(mesos: &Mesos, master: SocketAddr) -> Vec<String> {
 
 #[test]
 fn both_masters_decide_alike() {
-    let Some(mesos) = Mesos::install() else {
-        return;
-    };
+    let mesos = Mesos::install();
     let folder = tempfile::tempdir().unwrap();
     let write = |name: &str, content: &str| {
         let path = folder.path().join(name);

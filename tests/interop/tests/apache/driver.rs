@@ -15,9 +15,7 @@ const AGENTS: usize = 4;
 
 #[test]
 fn each_of_200_tasks_finishes() {
-    let Some(mesos) = Mesos::install() else {
-        return;
-    };
+    let mesos = Mesos::install();
     let cluster = Cluster::master(&[]);
     let folder = cluster.folder.path().join("agents");
     let _agents = Agents::start(&mesos, AGENTS, cluster.address, &folder, &[]);
@@ -57,9 +55,7 @@ fn each_of_200_tasks_finishes() {
 
 #[test]
 fn executors_of_the_v0_driver_run_tasks_and_exchange_messages() {
-    let Some(mesos) = Mesos::install() else {
-        return;
-    };
+    let mesos = Mesos::install();
     let cluster = Cluster::start();
     let mut driver = Driver::start(&mesos, cluster.address, &framework_info("executors"));
     driver.registered();
@@ -111,9 +107,7 @@ fn executors_of_the_v0_driver_run_tasks_and_exchange_messages() {
 
 #[test]
 fn a_second_driver_replaces_the_first() {
-    let Some(mesos) = Mesos::install() else {
-        return;
-    };
+    let mesos = Mesos::install();
     let cluster = Cluster::start();
     let mut info = json!({"user": "root", "name": "failover", "failover_timeout": 3600.0});
     let mut first = Driver::start(&mesos, cluster.address, &info);
@@ -169,9 +163,7 @@ fn a_second_driver_replaces_the_first() {
 /// Tests the old messages such as RegisterFrameworkMessage and LaunchTasksMessage.
 #[test]
 fn a_driver_with_the_old_messages_works() {
-    let Some(mesos) = Mesos::install() else {
-        return;
-    };
+    let mesos = Mesos::install();
     let cluster = Cluster::start();
     let mut info = framework_info("older");
     let mut first = Driver::start_old(&mesos, cluster.address, &info);
@@ -217,9 +209,7 @@ fn a_driver_with_the_old_messages_works() {
 
 #[test]
 fn a_driver_of_a_removed_framework_is_refused() {
-    let Some(mesos) = Mesos::install() else {
-        return;
-    };
+    let mesos = Mesos::install();
     let cluster = Cluster::master(&[]);
     let mut info = framework_info("gone");
     let mut driver = Driver::start(&mesos, cluster.address, &info);

@@ -11,9 +11,7 @@ const CIPHERS: &str = "CIPHERS=ECDHE-ECDSA-AES128-GCM-SHA256";
 fn their_agents_and_driver_work_with_our_master() {
     let certificates = Certificates::create();
     let settings = certificates.settings(&["REQUIRE_CLIENT_CERT=true", CIPHERS]);
-    let Some(theirs) = Mesos::install().map(|theirs| theirs.with_openssl(&settings)) else {
-        return;
-    };
+    let theirs = Mesos::install().with_openssl(&settings);
     let cluster = start_master(&settings, &[]);
     let variables = settings
         .iter()
@@ -33,9 +31,7 @@ fn their_agents_and_driver_work_with_our_master() {
 fn our_agents_and_commands_work_with_their_master() {
     let certificates = Certificates::create();
     let settings = certificates.settings(&["REQUIRE_CLIENT_CERT=true", CIPHERS]);
-    let Some(theirs) = Mesos::install().map(|theirs| theirs.with_openssl(&settings)) else {
-        return;
-    };
+    let theirs = Mesos::install().with_openssl(&settings);
     let folder = tempfile::tempdir().unwrap();
     let master = Master::start(&theirs, 0, &folder.path().join("master"), &[]);
     let _agent = start_agent(&settings, master.address, &folder.path().join("agent"));

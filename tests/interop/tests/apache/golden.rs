@@ -76,9 +76,7 @@ fn captured_requests_are_encoded_identically() {
 
 #[test]
 fn requests_of_apache_mesos_are_encoded_identically() {
-    let Some(mesos) = Mesos::install() else {
-        return;
-    };
+    let mesos = Mesos::install();
     let folders = tempfile::tempdir().unwrap();
     let mut captured = BTreeMap::new();
     let mut keep = |heard: Heard| {

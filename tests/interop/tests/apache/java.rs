@@ -6,9 +6,7 @@ use tests::spark::{Spark, assert_finishes};
 
 #[test]
 fn spark_runs_on_apache_mesos() {
-    let (Some(mesos), Some(spark)) = (Mesos::install(), Spark::find()) else {
-        return;
-    };
+    let (mesos, spark) = (Mesos::install(), Spark::find());
     let folder = tempfile::tempdir().unwrap();
     let master = Master::with_agent(&mesos, &folder.path().join("cluster"));
     // Executors in Java, which our agent would tell where the library is.

@@ -30,9 +30,7 @@ fn start(master: &Master, folder: &Path, gated: &Gated, transport: &str) -> Proc
 
 /// Runs 20 tasks, kills the framework and then the master, and asserts that each task has run once.
 fn run(transport: &str) {
-    let Some(mesos) = Mesos::install() else {
-        return;
-    };
+    let mesos = Mesos::install();
     let folder = tempfile::tempdir().unwrap();
     let registry = folder.path().join("master");
     let mut master = Master::start(&mesos, 0, &registry, &FLAGS);

@@ -14,9 +14,7 @@ const FLAGS: [(&str, &str); 3] = [
 
 #[test]
 fn our_agent_works_with_apache_mesos_and_survives_a_master_restart() {
-    let Some(mesos) = Mesos::install() else {
-        return;
-    };
+    let mesos = Mesos::install();
     let folder = tempfile::tempdir().unwrap();
     let registry = folder.path().join("master");
     let mut master = Master::start(&mesos, 0, &registry, &FLAGS);
@@ -71,9 +69,7 @@ fn our_agent_works_with_apache_mesos_and_survives_a_master_restart() {
 
 #[test]
 fn our_agent_keeps_reservations_made_by_apache_mesos() {
-    let Some(mesos) = Mesos::install() else {
-        return;
-    };
+    let mesos = Mesos::install();
     let folder = tempfile::tempdir().unwrap();
     let registry = folder.path().join("master");
     let master = Master::start(&mesos, 0, &registry, &FLAGS);

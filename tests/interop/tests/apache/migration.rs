@@ -39,9 +39,7 @@ fn settings(master: SocketAddr) -> [Value; 3] {
 
 #[test]
 fn a_working_cluster_moves_with_its_volume_and_settings() {
-    let (Some(mesos), Some(zookeeper)) = (Mesos::install(), ZooKeeperServer::start()) else {
-        return;
-    };
+    let (mesos, zookeeper) = (Mesos::install(), ZooKeeperServer::start());
     let url = zookeeper.url("/mesos");
     let mut masters = Masters::new(&url);
     let folder = masters.folder().to_owned();

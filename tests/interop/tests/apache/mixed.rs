@@ -26,9 +26,7 @@ fn offers(scheduler: &mut Scheduler) -> BTreeMap<String, Value> {
 
 #[test]
 fn messages_between_an_http_framework_and_v0_executors_go_through_the_master() {
-    let Some(mesos) = Mesos::install() else {
-        return;
-    };
+    let mesos = Mesos::install();
     let cluster = Cluster::start();
     let folder = cluster.folder.path().join("theirs");
     let _agents = Agents::start(&mesos, 1, cluster.address, &folder, &[]);

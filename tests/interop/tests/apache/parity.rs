@@ -243,9 +243,7 @@ fn name(path: &str) -> &str {
 
 #[test]
 fn every_key_of_apache_mesos_is_present_or_documented() {
-    let Some(mesos) = Mesos::install() else {
-        return;
-    };
+    let mesos = Mesos::install();
     let folder = tempfile::tempdir().unwrap();
     let reference = Master::with_agent(&mesos, folder.path());
     let ours = Cluster::start();

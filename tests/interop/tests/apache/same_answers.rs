@@ -187,9 +187,7 @@ impl Witness {
 
 /// Runs a scenario with Apache Mesos alone, and then with each of these pairs of master and agent.
 fn compare(pairs: &[(Maker, Maker)], scenario: fn(&mut Witness)) {
-    let Some(mesos) = Mesos::install() else {
-        return;
-    };
+    let mesos = Mesos::install();
     let run = |master, agent| {
         let mut witness = Witness::start(&mesos, master, agent);
         scenario(&mut witness);

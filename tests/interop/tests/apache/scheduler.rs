@@ -11,9 +11,7 @@ use tests::process::{Process, program};
 
 #[test]
 fn a_waiting_service_starts_after_a_failover_of_the_scheduler() {
-    let Some(mesos) = Mesos::install() else {
-        return;
-    };
+    let mesos = Mesos::install();
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name);
     let master = Master::start(&mesos, 0, &path("master"), &[]);

@@ -24,9 +24,7 @@ fn call(master: SocketAddr, name: &str, body: Value) {
 
 #[test]
 fn our_agent_does_operations_and_drains_for_apache_mesos() {
-    let Some(mesos) = Mesos::install() else {
-        return;
-    };
+    let mesos = Mesos::install();
     let folder = tempfile::tempdir().unwrap();
     let (registry, work_dir) = (folder.path().join("master"), folder.path().join("agent"));
     let mut master = Master::start(&mesos, 0, &registry, &FLAGS);
@@ -82,9 +80,7 @@ fn our_agent_does_operations_and_drains_for_apache_mesos() {
 
 #[test]
 fn agents_take_over_each_others_volumes() {
-    let Some(mesos) = Mesos::install() else {
-        return;
-    };
+    let mesos = Mesos::install();
     let folder = tempfile::tempdir().unwrap();
     let master = Master::start(&mesos, 0, &folder.path().join("master"), &FLAGS);
     let mut framework = Stateful::subscribe(master.address, "/master");

@@ -15,11 +15,11 @@ use tests::zookeeper::ZooKeeperServer;
 const FLAGS: [(&str, &str); 1] = [("MESOS_ALLOCATION_INTERVAL", "100ms")];
 const COMMANDS: usize = 5;
 
-fn start() -> Option<(Mesos, ZooKeeperServer, String)> {
-    let mesos = Mesos::install()?;
-    let server = ZooKeeperServer::start()?;
+fn start() -> (Mesos, ZooKeeperServer, String) {
+    let mesos = Mesos::install();
+    let server = ZooKeeperServer::start();
     let url = server.url("/mesos");
-    Some((mesos, server, url))
+    (mesos, server, url)
 }
 
 fn framework(name: &str) -> Value {
@@ -44,9 +44,7 @@ fn kill(driver: &mut Driver, name: &str) {
 
 #[test]
 fn agents_and_drivers_of_apache_mesos_follow_our_leader() {
-    let Some((mesos, _server, url)) = start() else {
-        return;
-    };
+    let (mesos, _server, url) = start();
     let mut masters = Masters::new(&url);
     masters.start(2);
     let folder = masters.folder().join("agents");
@@ -66,9 +64,7 @@ fn agents_and_drivers_of_apache_mesos_follow_our_leader() {
 
 #[test]
 fn our_agents_and_frameworks_follow_masters_of_apache_mesos() {
-    let Some((mesos, _server, url)) = start() else {
-        return;
-    };
+    let (mesos, _server, url) = start();
     let folder = tempfile::tempdir().unwrap();
     let registry = folder.path().join("master");
     let master = Master::elected(&mesos, &url, &registry, &FLAGS);
@@ -108,9 +104,7 @@ fn replace_agent(mesos: &Mesos, master: &Master, url: &str, folder: &Path) {
 
 #[test]
 fn a_cluster_moves_from_apache_mesos_to_our_masters_and_back() {
-    let Some((mesos, _server, url)) = start() else {
-        return;
-    };
+    let (mesos, _server, url) = start();
     let mut masters = Masters::new(&url);
     let registry = masters.folder().join("apache");
     let apache = Master::elected(&mesos, &url, &registry, &FLAGS);

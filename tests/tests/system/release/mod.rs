@@ -1,44 +1,24 @@
-//! Tests that users of a release can upgrade: its data opens, and its interfaces are still there.
+//! Long scenarios, and tests that need another build. `.ci/release` runs them.
 
-mod actors;
-mod data;
-mod interfaces;
-mod libraries;
-mod mixed_schedulers;
-mod scheduler_state;
+mod earlier_runtimes;
+mod last_release;
+mod long_run;
+mod machines;
+mod old_glibc;
+mod package;
+mod singularity;
+mod soak;
 
-use std::fs::{self, File};
-use std::io;
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::path::PathBuf;
 
-use flate2::read::GzDecoder;
-use serde_json::Value;
+use crate::loopback::packages::repository;
 
-/// Returns the path of a file that the release has written.
-fn fixture(name: &str) -> PathBuf {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/system/release/d97c432");
-    folder.join(name)
-}
-
-fn fixture_text(name: &str) -> String {
-    fs::read_to_string(fixture(name)).unwrap()
-}
-
-/// Returns the lines of a list. Each release has only those that it added.
-fn lines_of_releases(name: &str) -> Vec<String> {
-    let files = ["d97c432", "e09da0ff"].map(|release| fixture(&format!("../{release}/{name}")));
-    let texts = files.iter().filter_map(|it| fs::read_to_string(it).ok());
-    let lines = Vec::from_iter(String::from_iter(texts).lines().map(str::to_owned));
-    assert!(!lines.is_empty(), "no release has {name}");
-    lines
-}
-
-fn fixture_json(name: &str) -> Value {
-    serde_json::from_str(&fixture_text(name)).unwrap()
-}
-
-fn unpack(name: &str, path: &Path) {
-    fs::create_dir_all(path.parent().unwrap()).unwrap();
-    let mut packed = GzDecoder::new(File::open(fixture(name)).unwrap());
-    io::copy(&mut packed, &mut File::create(path).unwrap()).unwrap();
+/// Returns the `.deb` that `.ci/release` has left in a folder of the repository.
+fn package_in(folder: &str) -> PathBuf {
+    let files = fs::read_dir(repository().join(folder)).expect("`.ci/release` builds the package");
+    let mut paths = files.map(|it| it.unwrap().path());
+    paths
+        .find(|it| it.extension().is_some_and(|it| it == "deb"))
+        .unwrap()
 }

@@ -10,30 +10,30 @@ use tests::images::{TestImage, digest};
 use tokio::net::TcpSocket;
 
 /// A request, and the connection for its response.
-pub(super) struct Exchange {
+pub(crate) struct Exchange {
     pub(super) target: String,
     pub(super) authorization: Option<String>,
     pub(super) form: String,
     /// The first byte in `Range`.
     pub(super) offset: usize,
     /// The right response, if the request is for a part of the image.
-    pub(super) content: Vec<u8>,
+    pub(crate) content: Vec<u8>,
     stream: TcpStream,
 }
 
 impl Exchange {
     /// Sends a response. `head` is its status, and maybe further lines.
-    pub(super) fn respond(&mut self, head: &str, body: &[u8]) {
+    pub(crate) fn respond(&mut self, head: &str, body: &[u8]) {
         self.begin(head, body.len());
         self.send(body);
     }
 
-    pub(super) fn serve(&mut self) {
+    pub(crate) fn serve(&mut self) {
         self.respond("200 OK", &self.content.clone());
     }
 
     /// Sends the first half of the right response. Returns the other one.
-    pub(super) fn serve_half(&mut self) -> Vec<u8> {
+    pub(crate) fn serve_half(&mut self) -> Vec<u8> {
         let mut first = self.content.clone();
         self.begin("200 OK", first.len());
         let second = first.split_off(first.len() / 2);
@@ -69,7 +69,7 @@ impl Exchange {
     }
 
     /// Sends nothing until the client leaves.
-    pub(super) fn stall(&mut self) {
+    pub(crate) fn stall(&mut self) {
         let _ = self.stream.read(&mut [0]);
     }
 
@@ -98,8 +98,8 @@ impl ClosedPort {
 type Logged = (String, Option<String>);
 
 /// A server that has one image under all names.
-pub(super) struct Mock {
-    pub(super) url: String,
+pub(crate) struct Mock {
+    pub(crate) url: String,
     requests: Arc<Mutex<Vec<Logged>>>,
 }
 
@@ -131,7 +131,7 @@ impl Mock {
     }
 
     /// Returns the number of requests whose target contains these words.
-    pub(super) fn count(&self, words: &str) -> usize {
+    pub(crate) fn count(&self, words: &str) -> usize {
         let requests = self.requests.lock().unwrap();
         requests.iter().filter(|it| it.0.contains(words)).count()
     }

@@ -2,15 +2,14 @@
 
 mod certificates;
 mod documents;
-mod faults;
+pub(crate) mod faults;
 mod logins;
 mod mirrors;
-mod mock;
-mod pruning;
-mod registries;
+pub(crate) mod mock;
+pub(crate) mod registries;
 mod retries;
 mod saved;
-mod trees;
+pub(crate) mod trees;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -18,22 +17,20 @@ use std::process::Command;
 use std::time::Duration;
 
 use images::{Error, Lease, Options, Pull, Registries, Store};
-use rustix::mount::{MountFlags, UnmountFlags};
 use tempfile::TempDir;
-use tests::Part;
 use tests::images::{Layer, TestImage};
 use tests::process::{EVENT_TIMEOUT, program};
 
 /// The folder of a test, with a store's settings.
-struct Bench {
-    options: Options,
+pub(crate) struct Bench {
+    pub(crate) options: Options,
     work: TempDir,
 }
 
 impl Bench {
     /// Takes images from the folder `saved`. The fetcher has only the variables that the test sets, trusts the
     /// certificates in `trusted.pem`, finds programs in `bin`, and notes its process ID in `pid`.
-    fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let work = tempfile::tempdir().unwrap();
         let (folder, fetcher) = (work.path().display(), program("mesos-fetcher"));
         let script = format!(
@@ -59,23 +56,23 @@ impl Bench {
         bench
     }
 
-    fn with_registry(url: &str) -> Self {
+    pub(crate) fn with_registry(url: &str) -> Self {
         let mut bench = Self::new();
         bench.options.source = url.parse().unwrap();
         bench
     }
 
-    fn path(&self, name: &str) -> PathBuf {
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.work.path().join(name)
     }
 
     /// Creates a shell script in `bin`. A file that this process writes could be busy when it is executed.
-    fn install(&self, name: &str, script: &str) {
+    pub(crate) fn install(&self, name: &str, script: &str) {
         fs::write(self.path("script"), format!("#!/bin/sh\n{script}\n")).unwrap();
         self.run(&format!("install -D script bin/{name}"));
     }
 
-    fn run(&self, script: &str) {
+    pub(crate) fn run(&self, script: &str) {
         let mut shell = Command::new("sh");
         let status = shell
             .args(["-ec", script])
@@ -84,55 +81,33 @@ impl Bench {
         assert!(status.unwrap().success(), "{script}");
     }
 
-    fn open(&self) -> Store {
+    pub(crate) fn open(&self) -> Store {
         Store::open(self.options.clone()).unwrap()
     }
 
-    fn save(&self, name: &str, image: &TestImage) {
+    pub(crate) fn save(&self, name: &str, image: &TestImage) {
         image.save(&self.path("saved"), name);
     }
 
     /// Returns the number of entries in a folder of the store.
-    fn count(&self, folder: &str) -> usize {
+    pub(crate) fn count(&self, folder: &str) -> usize {
         let folder = self.options.folder.join("v1").join(folder);
         folder.read_dir().unwrap().count()
     }
 }
 
-/// A mounted file system. Dropping it unmounts it.
-struct Mount(PathBuf);
-
-impl Mount {
-    fn new(path: PathBuf, kind: &str, options: &str) -> Self {
-        fs::create_dir_all(&path).unwrap();
-        let options = std::ffi::CString::new(options).unwrap();
-        rustix::mount::mount(kind, &path, kind, MountFlags::empty(), options.as_c_str()).unwrap();
-        Self(path)
-    }
-}
-
-impl Drop for Mount {
-    fn drop(&mut self) {
-        let _ = rustix::mount::unmount(&self.0, UnmountFlags::DETACH);
-    }
-}
-
-fn is_root() -> bool {
-    Part::Root.is_selected()
-}
-
 /// Returns an image whose file `text` has this content.
-fn image(text: &str) -> TestImage {
+pub(crate) fn image(text: &str) -> TestImage {
     TestImage::empty().layer(Layer::new().file("text", text))
 }
 
 /// Returns an image with a small layer and a large one.
-fn large() -> TestImage {
+pub(crate) fn large() -> TestImage {
     image("whole").layer(Layer::new().file("noise", noise(600_000)))
 }
 
 /// Returns bytes that can't be compressed.
-fn noise(length: usize) -> Vec<u8> {
+pub(crate) fn noise(length: usize) -> Vec<u8> {
     let mut state = 1_u64;
     let mut next = || {
         state = state
@@ -143,7 +118,7 @@ fn noise(length: usize) -> Vec<u8> {
     (0..length).map(|_| next()).collect()
 }
 
-fn request(name: &str) -> Pull<'_> {
+pub(crate) fn request(name: &str) -> Pull<'_> {
     Pull {
         name,
         cached: true,
@@ -151,24 +126,24 @@ fn request(name: &str) -> Pull<'_> {
     }
 }
 
-async fn pull(store: &Store, name: &str) -> Result<Lease, Error> {
+pub(crate) async fn pull(store: &Store, name: &str) -> Result<Lease, Error> {
     store.pull(request(name), |_| {}).await
 }
 
 /// Returns the content of an image's file `text`.
-fn text(lease: &Lease) -> String {
+pub(crate) fn text(lease: &Lease) -> String {
     let content = lease.read(Path::new("/text"), 1000).unwrap();
     String::from_utf8(content.unwrap()).unwrap()
 }
 
 #[track_caller]
-fn assert_fails<T: std::fmt::Debug>(result: Result<T, Error>, words: &str) {
+pub(crate) fn assert_fails<T: std::fmt::Debug>(result: Result<T, Error>, words: &str) {
     let error = result.unwrap_err().to_string();
     assert!(error.contains(words), "{error}");
 }
 
 /// Waits for a change of files, of which no event tells.
-async fn wait_until(condition: impl Fn() -> bool) {
+pub(crate) async fn wait_until(condition: impl Fn() -> bool) {
     let polling = async {
         while !condition() {
             tokio::time::sleep(Duration::from_millis(10)).await;

@@ -77,9 +77,7 @@ struct Cluster {
 }
 
 pub fn run(side: Side<'_>) -> Result<Figures> {
-    let Some(zookeeper) = ZooKeeperServer::start() else {
-        return Ok(Figures::new());
-    };
+    let zookeeper = ZooKeeperServer::start();
     let candidate = || Master::candidate(side.folder, &zookeeper.url("/mesos"), FLAGS);
     let mut first = candidate()?;
     first.wait_until_leading()?;

@@ -2,7 +2,7 @@ use super::*;
 
 /// Returns a folder with the three exports, as the release e5749981 has written them on a server.
 fn folder_of_e5749981() -> TempDir {
-    let fixture = "../../tests/tests/system/release/e5749981/cluster/3.tar.gz";
+    let fixture = "../../tests/releases/e5749981/cluster/3.tar.gz";
     let fixture = fs::File::open(Path::new(env!("CARGO_MANIFEST_DIR")).join(fixture)).unwrap();
     let folder = tempfile::tempdir().unwrap();
     let mut archive = Archive::new(GzDecoder::new(BufReader::new(fixture)));

@@ -1,0 +1,4 @@
+//! Tests that need root.
+
+mod fetching;
+pub(crate) mod image_store;

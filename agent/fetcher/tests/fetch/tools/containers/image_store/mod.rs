@@ -1,0 +1,4 @@
+//! Tests of the image store together with the fetcher.
+
+mod registries;
+mod trees;

@@ -1,0 +1,3 @@
+//! Tests that start outside programs.
+
+mod containers;

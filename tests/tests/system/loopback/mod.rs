@@ -1,0 +1,33 @@
+//! Tests that need nothing but our programs, on 127.0.0.1. A plain `./test` runs them.
+
+mod authentication;
+mod authorization;
+mod batches;
+mod certificate_checks;
+pub(crate) mod docs;
+mod domain_socket;
+pub(crate) mod earlier_releases;
+mod encryption;
+mod example;
+mod frameworks;
+pub(crate) mod inside_containers;
+pub(crate) mod introspection;
+mod kit;
+mod limits;
+mod lost_tasks;
+mod mesos;
+pub(crate) mod monitoring;
+pub(crate) mod packages;
+mod pages;
+pub(crate) mod programs;
+mod reads;
+pub(crate) mod reconfiguration;
+mod recovery;
+mod refusals;
+mod refused_tasks;
+pub(crate) mod scheduler_api;
+pub(crate) mod shared_executors;
+pub(crate) mod shortages;
+pub(crate) mod tasks;
+mod teams;
+pub(crate) mod volumes;

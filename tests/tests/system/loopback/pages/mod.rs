@@ -1,0 +1,4 @@
+//! Access to the web pages.
+
+mod access;
+mod logins;

@@ -1,0 +1,164 @@
+//! Batches with files, results and a name, attached and detached.
+
+use std::process::Command;
+
+use tests::http;
+use tests::process::{Process, program};
+
+use super::{ServiceCluster, eventually};
+
+/// Starts a script in the site's folder.
+fn start(site: &ServiceCluster, script: &str) -> Process {
+    let mut bash = Command::new("bash");
+    bash.args([
+        "-ec",
+        &format!("mesos() {{ \"$0\" \"$@\"; }}; exec 2>&1\n{script}"),
+    ])
+    .arg(program("mesos"))
+    .current_dir(site.cluster.folder.path())
+    .env("MESOS_MASTER", site.cluster.address.to_string());
+    Process::start(&mut bash)
+}
+
+/// Runs a script, and checks its exit status and that it prints each text.
+#[track_caller]
+fn check(site: &ServiceCluster, script: &str, status: i32, texts: &[&str]) {
+    let mut process = start(site, script);
+    let (code, printed) = (process.wait().code(), process.printed());
+    let has_all = texts.iter().all(|it| printed.contains(it));
+    assert!(
+        code == Some(status) && has_all,
+        "{script}\n{code:?}\n{printed}"
+    );
+}
+
+fn await_text(site: &ServiceCluster, script: &str, text: &str) {
+    eventually(text, || {
+        let mut process = start(site, script);
+        process.wait();
+        process.printed().contains(text)
+    });
+}
+
+#[test]
+fn files_go_out_and_results_come_back() {
+    let site = ServiceCluster::start(28100);
+    let script = r#"mkdir bin; echo data > input
+        echo 'mkdir -p plots/x; cat input > plots/x/$1.png; touch plots/x/other; ln -s /etc plots/x/link.png' > bin/plot
+        chmod +x bin/plot
+        mesos run --array=1-2 --file=bin --file=$PWD/input --output=out --collect='plots/*/*.png' --collect=none 'bin/plot {}'
+        echo $(find out/command-2.files ! -type d) has $(cat out/command-2.files/plots/x/2.png)"#;
+    let texts = [
+        "\nout/command-2.files/plots/x/2.png has data",
+        "warning: command-1: leaving out \"plots/x/link.png\"",
+        "warning: command-2 has left no 'none'",
+    ];
+    check(&site, script, 0, &texts);
+    let again =
+        "cd bin; for _ in 1 2; do mesos run --file=. --output=out 'test -e plot -a ! -e out'; done";
+    check(&site, again, 0, &[]);
+    check(&site, "mesos run 'cat input'", 2, &["Give --file=input"]);
+    for (flags, reason) in [
+        ("--file=missing", "missing"),
+        ("--file=large", "256 MB"),
+        ("--file=input --workdir=.", "either"),
+        ("--collect=a", "needs --output"),
+        ("--collect=../a --output=out", "inside of"),
+        ("--detach", "needs a --name"),
+        ("--detach --name=a --output=out", "mesos logs NAME --output"),
+        ("--detach --name=a --array=1-2", "has no {}"),
+    ] {
+        check(
+            &site,
+            &format!("truncate -s 257M large; mesos run {flags} \"touch $PWD/ran\""),
+            1,
+            &[reason],
+        );
+    }
+    check(&site, "test ! -e ran; mesos status", 0, &["no services"]);
+}
+
+#[test]
+fn an_attached_batch_is_one_thing_for_all_commands() {
+    const COUNTS: &str = "1 done, 2 running, 196 waiting, 1 failed";
+    let site = ServiceCluster::start(28200);
+    let mut run = start(
+        &site,
+        "mesos run --name=many --array=1-200 --at_most=2 'echo is {}; case {} in 1);; 2) exit 3;; *) exec sleep 1000; esac'",
+    );
+    await_text(&site, "mesos status", COUNTS);
+    check(&site, "mesos status many", 0, &[COUNTS, "many-2"]);
+    check(&site, "mesos ps many", 0, &[COUNTS, "many-4"]);
+    check(
+        &site,
+        "mesos why many",
+        0,
+        &[COUNTS, "status 3", "--at_most=2"],
+    );
+    check(&site, "mesos logs many", 0, &[COUNTS, "many-1 | is 1"]);
+    let get = |path: &str| http::get(site.cluster.address, path);
+    let frameworks = get("/frameworks").json();
+    let own = frameworks["frameworks"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|it| it["name"] == "many")
+        .unwrap();
+    for page in [
+        "ui/frameworks",
+        &format!("framework/{}", own["id"].as_str().unwrap()),
+    ] {
+        assert!(get(&format!("/{page}")).text().contains(COUNTS), "{page}");
+    }
+    check(&site, "mesos kill many", 0, &["Cancelled many"]);
+    assert_eq!(run.wait().code(), Some(1));
+    check(&site, "mesos status many", 0, &["0 running", "stopped"]);
+}
+
+#[test]
+fn a_detached_batch_is_cancelled_continued_and_retried() {
+    let site = ServiceCluster::start(28300);
+    let submit = r#"printf 'good\nbad\nslow\n' | mesos run --detach --name=work --each_line=- --env=DIR=$PWD --no-preemptible \
+        'echo {} | tee -a $DIR/runs; [ -e $DIR/fixed ] || case {} in bad) exit 3;; slow) exec sleep 1000; esac'"#;
+    check(&site, submit, 0, &["The batch work is stored"]);
+    check(&site, submit, 1, &["exists already"]);
+    await_text(
+        &site,
+        "mesos status work",
+        "1 done, 1 running, 0 waiting, 1 failed",
+    );
+    await_text(&site, "cat runs", "slow");
+    check(&site, "mesos why work", 0, &["work-2", "status 3"]);
+    check(&site, "mesos kill work", 0, &["Cancelled work"]);
+    await_text(&site, "mesos status work", "`mesos trigger work`");
+    check(&site, "mesos logs work -f --output=out", 1, &["not done"]);
+    await_text(&site, "mesos ps | grep -q work || echo none", "none");
+
+    check(
+        &site,
+        "touch fixed; mesos trigger work; echo $(sort runs)",
+        0,
+        &["bad bad good slow slow"],
+    );
+    check(
+        &site,
+        "mesos logs work",
+        0,
+        &["work-1 | good\nwork-2 | bad\nwork-3 | slow\nwork 3 done"],
+    );
+    check(
+        &site,
+        "mesos remove work; ! mesos secret list | grep work",
+        0,
+        &[],
+    );
+    let in_group = "mesos run --detach --name=work/other true; mesos remove other";
+    check(&site, in_group, 1, &["'work/other', give its whole name"]);
+    // A new batch with that name shows nothing of the old one, or of the group.
+    check(
+        &site,
+        "mesos run --detach --name=work -- echo 'a  b'; mesos logs -f work",
+        0,
+        &["\na  b\nwork 1 done"],
+    );
+}

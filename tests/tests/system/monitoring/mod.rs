@@ -1,5 +1,0 @@
-//! Metrics, alert rules, and the commands that show the state of a cluster.
-
-mod commands;
-mod metrics;
-mod web_clients;

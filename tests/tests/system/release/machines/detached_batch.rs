@@ -1,0 +1,114 @@
+//! A member sends a script to three servers, loses her laptop, and collects the results on another.
+
+use tests::machines::Machine;
+
+use crate::machines::{assert_refused, await_agent, machines};
+
+const COMMANDS: usize = 1000;
+const LAPTOP: u8 = 4;
+
+/// Command 500 waits for a file, so the batch can't end before the test's faults.
+const SUBMIT: &str = r#"
+install /dev/stdin square.sh <<'END'
+#!/bin/sh
+echo $1 >> /srv/batch/runs
+[ $1 != 500 ] || until [ -e /srv/batch/go ]; do sleep 0.2; done
+echo $1 $(id -un) $WORD${MESOS_LOGIN:-}
+echo $(($1 * $1)) > result
+END
+mesos run --detach --name=squares --array=1-1000 --at_most=1 --env=WORD=hello --file=square.sh --collect=result './square.sh {}'"#;
+
+#[test]
+fn a_batch_outlives_its_laptop_its_machine_and_the_leader() {
+    let mut machines = machines(4);
+    for server in 1..=3 {
+        machines[server].run("apt install ./mesos_*.deb zookeeper; install -d -m 777 /srv/batch");
+    }
+    let token = machines[1].run(
+        r"mesos init --servers 10.0.0.1,10.0.0.2,10.0.0.3 | grep -o 'mesos1-server-\S*' | tail -1",
+    );
+    (2..=3).for_each(|server| _ = machines[server].run(&format!("mesos join {token}")));
+    (1..=3).for_each(|server| await_agent(&machines[1], server));
+    let tokens = ["ann", "bob"].map(|name| {
+        machines[1].run(&format!(
+            r"mesos teams add shop {name} --quota='cpus:2;mem:1024' | grep -o 'mesos1-\S*'"
+        ))
+    });
+    (1..=3).for_each(|server| _ = machines[server].wait_until("id team-shop"));
+
+    log_in(&machines[LAPTOP], &tokens[0]);
+    machines[LAPTOP].run(SUBMIT);
+    assert_refused(
+        &machines[LAPTOP],
+        "mesos run --detach --name=large --mem=980 true",
+        "no room for a further",
+    );
+    machines[LAPTOP].cut_power();
+    // The batch doesn't depend on her login.
+    machines[1].run("mesos teams remove shop ann");
+    machines.install(LAPTOP);
+    log_in(&machines[LAPTOP], &tokens[1]);
+    machines[LAPTOP]
+        .wait_until("mesos status squares | grep '499 done, 1 running, 500 waiting, 0 failed'");
+    let mut collector = machines[LAPTOP].spawn_as(
+        "root",
+        "mesos logs squares --output=out --keep-order --follow",
+    );
+    machines[LAPTOP].wait_until("test -e out/squares-0499.stderr");
+
+    let number = |command: &str| -> u8 {
+        machines[LAPTOP]
+            .run(&format!(r"{command} | grep -Po '10\.0\.0\.\K\d'"))
+            .parse()
+            .unwrap()
+    };
+    let mut rebooted = vec![
+        number("mesos masters | grep leads"),
+        number("mesos ps 2> /dev/null | grep squares@"),
+    ];
+    rebooted.dedup();
+    for server in rebooted {
+        machines[server].reboot();
+        machines[server].wait_until("[ $(mesos masters | grep -c waits) = 2 ]");
+        await_agent(&machines[LAPTOP], server);
+    }
+    (1..=3).for_each(|server| _ = machines[server].run("touch /srv/batch/go"));
+    let laptop = &machines[LAPTOP];
+    for done in [500, 750, COMMANDS] {
+        laptop.wait_until(&format!("test -e out/squares-{done:04}.stderr"));
+    }
+    assert!(collector.wait().success(), "{}", collector.printed());
+    assert!(
+        collector
+            .printed()
+            .ends_with("1000 done, 0 running, 0 waiting, 0 failed")
+    );
+
+    let lines = |line: fn(usize) -> String| (1..=COMMANDS).map(line).collect::<Vec<_>>().join("\n");
+    assert_eq!(
+        laptop.run("cat out/*.stdout"),
+        lines(|it| format!("{it} team-shop hello"))
+    );
+    assert_eq!(
+        laptop.run("cat out/*.files/result"),
+        lines(|it| (it * it).to_string())
+    );
+    // Only the command that a reboot may have cut off can have run again.
+    let runs =
+        [1, 2, 3].map(|server| machines[server].run("grep -svx 500 /srv/batch/runs || true"));
+    assert_eq!(runs.iter().flat_map(|it| it.lines()).count(), COMMANDS - 1);
+    // Its sandbox is from before the reboots.
+    assert_eq!(laptop.run("mesos logs squares-1"), "1 team-shop hello");
+
+    laptop.run("mesos remove squares");
+    assert!(
+        !laptop
+            .run("mesos status; mesos secret list")
+            .contains("squares")
+    );
+}
+
+fn log_in(laptop: &Machine, token: &str) {
+    laptop.run(&format!("apt install ./mesos_*.deb; mesos login {token}"));
+    laptop.wait_until("mesos status && mesos run true");
+}

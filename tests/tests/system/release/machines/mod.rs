@@ -1,0 +1,15 @@
+//! Further scenarios on whole machines. They use the helpers of [`crate::machines`].
+
+mod by_hand;
+mod daily_work;
+mod detached_batch;
+mod firewalls;
+mod fixture;
+mod full_disks;
+mod identity;
+mod one_machine;
+mod one_server;
+mod ports_and_limits;
+mod private_networks;
+mod restores;
+mod second_year;

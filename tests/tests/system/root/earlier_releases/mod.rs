@@ -1,0 +1,4 @@
+//! Programs and data of earlier releases, on hosts in namespaces or under running tasks.
+
+mod actors;
+pub(crate) mod scheduler_state;

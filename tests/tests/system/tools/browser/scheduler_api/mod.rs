@@ -1,0 +1,4 @@
+//! `mesos-scheduler` in a browser.
+
+mod drains;
+mod pages;

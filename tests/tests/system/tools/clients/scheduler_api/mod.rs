@@ -1,0 +1,4 @@
+//! `mesos-scheduler` with published clients.
+
+mod clients;
+mod compose_files;

@@ -1,0 +1,11 @@
+//! Tests with Java programs, most of which use `libmesos.so`.
+
+mod adapters;
+mod calls;
+mod console;
+mod drivers;
+mod exports;
+mod log;
+pub(crate) mod programs;
+mod spark;
+mod state;

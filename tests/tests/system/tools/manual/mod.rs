@@ -1,0 +1,3 @@
+//! Tests of the commands in the manual.
+
+mod docs;
