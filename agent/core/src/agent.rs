@@ -19,6 +19,7 @@ use crate::handle::disk_space::Cleanup;
 use crate::handle::machine_shutdown::MachineShutdown;
 use crate::handle::operation_queue::OperationQueue;
 use crate::handle::recovery::Recovery;
+use crate::handle::registration::Unanswered;
 use crate::handle::sharing::Sharing;
 use crate::handle::volume_files::VolumeFiles;
 use crate::input::Input;
@@ -59,6 +60,10 @@ pub struct Agent {
     pub(crate) attempts: u32,
     /// Whether a request has shown that the master has yet to read the last registration attempt.
     pub(crate) awaits_response: bool,
+    /// The reregistrations that the agent has sent since the master's last response.
+    pub(crate) unanswered: Unanswered,
+    /// Whether an operation has failed or was ignored since the last attempt. The master assumes that it has succeeded.
+    pub(crate) has_skipped_operation: bool,
     /// Time of the last log line about an unreachable master. `None` while it can be reached.
     pub(crate) unreachable_logged: Option<Duration>,
     /// Time without pings after which the master is detected again. The master can set it.
@@ -123,6 +128,8 @@ impl Agent {
             backoff: config.registration_backoff_factor,
             attempts: 0,
             awaits_response: false,
+            unanswered: Unanswered::None,
+            has_skipped_operation: false,
             unreachable_logged: None,
             host: Arc::new(HostRecord::of(&config)),
             queue: OperationQueue::new(config.resources.clone()),

@@ -22,7 +22,7 @@ pub(crate) mod operations;
 mod oversubscription;
 pub(crate) mod recovery;
 mod registered;
-mod registration;
+pub(crate) mod registration;
 mod reservations;
 mod run_task;
 pub(crate) mod sharing;

@@ -42,6 +42,7 @@ impl Agent {
         // After the next registration, the master sees that the operation is missing.
         if !self.is_master(from) || self.state.phase != Phase::Running {
             tracing::warn!(%from, "Ignoring an operation: not registered there");
+            self.has_skipped_operation = true;
             return;
         }
         let uuid = parse_uuid(&message.operation_uuid);
@@ -161,6 +162,7 @@ impl Agent {
     /// Registers again, because the master has assumed that an operation succeeds. Only a
     /// registration makes it adopt the agent's reservations and volumes.
     fn correct_master(&mut self, turn: &mut Turn<'_, '_>) {
+        self.has_skipped_operation = true;
         if self.state.phase == Phase::Running {
             self.detect_again(turn);
         }

@@ -22,6 +22,15 @@ use crate::turn::Turn;
 /// Number of attempts to register after which the agent warns that it gets no answer.
 const SILENT_ATTEMPTS: u32 = 4;
 
+/// The attempts to reregister that a response may belong to. It doesn't say which one the master has read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Unanswered {
+    None,
+    /// All have reported the same reservations and volumes, and no executor has ended between them.
+    Alike,
+    Different,
+}
+
 impl Agent {
     pub(crate) fn master_detected(&mut self, turn: &mut Turn<'_, '_>, master: Master) {
         tracing::info!(master = %master.pid, "New master detected");
@@ -92,7 +101,10 @@ impl Agent {
             return;
         }
         turn.push(Effect::Relink(master.pid.clone()));
+        let is_alike =
+            self.registered_total == self.state.total && self.exited_executors.is_empty();
         self.registered_total = self.state.total.clone();
+        self.has_skipped_operation = false;
         let message = match &self.state.id {
             None => AgentToMaster::Register(self.register_message()),
             Some(_) => {
@@ -101,6 +113,11 @@ impl Agent {
                 // must be refused. By counting, the master can also tell which message is the latest.
                 let next = self.state.resource_version.as_u128().wrapping_add(1);
                 self.state.resource_version = Uuid::from_u128(next);
+                self.unanswered = match self.unanswered {
+                    Unanswered::None => Unanswered::Alike,
+                    Unanswered::Alike if is_alike => Unanswered::Alike,
+                    _ => Unanswered::Different,
+                };
                 // The message does not list these executors, so the master learns that they have
                 // ended. If it were told again later, it could confuse them with new executors of
                 // the same ids.

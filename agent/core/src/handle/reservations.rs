@@ -4,11 +4,13 @@ use messages::protocol::AgentToMaster;
 use messages::{internal, v1};
 use model::resources::{Resource, Resources};
 use runtime_core::Pid;
+use uuid::Uuid;
 
 use crate::agent::Agent;
 use crate::checkpoint::ResourcesRecord;
 use crate::compatibility::IncompatibleError;
 use crate::handle::operations::{parse_uuid, uuid_message};
+use crate::handle::registration::Unanswered;
 use crate::operation;
 use crate::state::Phase;
 use crate::turn::Turn;
@@ -83,12 +85,16 @@ impl Agent {
         if self.state.phase != Phase::Running {
             return;
         }
+        let unanswered = std::mem::replace(&mut self.unanswered, Unanswered::None);
         if self.state.total != self.registered_total {
             tracing::info!("Reservations or volumes have changed meanwhile; registering again");
             return self.detect_again(turn);
         }
         self.state.oversubscribed = self.estimate();
-        self.send_agent_update(turn);
+        // Apache Mesos ignores attempts that arrive while it admits the agent, and would launch tasks with the
+        // version of the first. It may skip to the last version only if it has missed nothing else.
+        let version = (unanswered == Unanswered::Alike).then_some(self.state.resource_version);
+        self.send_update_with_version(turn, version);
         self.resume_operation_updates(turn);
     }
 
@@ -97,6 +103,10 @@ impl Agent {
     /// The message has no resource version. That must stay the one of the registration from which the
     /// master has the reservations and volumes, even if the agent has sent a later one.
     pub(crate) fn send_agent_update(&self, turn: &mut Turn<'_, '_>) {
+        self.send_update_with_version(turn, None);
+    }
+
+    fn send_update_with_version(&self, turn: &mut Turn<'_, '_>, version: Option<Uuid>) {
         let Some(master) = &self.state.master else {
             return;
         };
@@ -107,7 +117,7 @@ impl Agent {
             update_oversubscribed_resources: Some(true),
             oversubscribed_resources: self.state.oversubscribed.to_proto(),
             operations: Some(internal::update_slave_message::Operations { operations }),
-            resource_version_uuid: None,
+            resource_version_uuid: version.map(uuid_message),
             resource_providers: Some(Default::default()),
         };
         turn.tell_master(&master.pid, AgentToMaster::Update(message));

@@ -139,6 +139,8 @@ impl Agent {
         }
         match self.state.phase {
             Phase::Running => {}
+            // No registration is on its way that lacks the task, and the next one will list it.
+            Phase::Disconnected if self.is_current(&request.resource_versions) => {}
             // The request crossed with the agent's registration, which lists the agent's tasks. The
             // master will see that this one is not among them.
             Phase::Disconnected => {
@@ -225,6 +227,12 @@ impl Agent {
             .iter()
             .filter(|version| version.resource_provider_id.is_none());
         own.any(|version| version.uuid.value != current)
+    }
+
+    /// Returns whether the request proves that the master has the agent's latest registration, and its resources.
+    fn is_current(&self, versions: &[internal::ResourceVersionUuid]) -> bool {
+        let has_version = versions.iter().any(|it| it.resource_provider_id.is_none());
+        has_version && !self.is_outdated(versions) && !self.has_skipped_operation
     }
 
     /// Keeps the folders that the launch will use. Returns the paths that must be removed first.
@@ -539,6 +547,70 @@ mod tests {
         assert!(world.agent.snapshot().state.frameworks.is_empty());
         assert!(world.timer_set(&Timer::LastResponse).is_some());
         (world, second)
+    }
+
+    /// Returns the resource version with which the agent completes a reregistration of two attempts, and the second
+    /// attempt. Like Apache Mesos, the master has read only the first.
+    fn version_after_two_attempts(
+        world: &mut World,
+        between: impl FnOnce(&mut World),
+    ) -> (Option<v1::Uuid>, internal::ReregisterSlaveMessage) {
+        world.input(crate::Input::MasterDetected(crate::testing::master()));
+        world.timer(Timer::Registration);
+        between(world);
+        world.take();
+        world.timer(Timer::Registration);
+        let last = told(world).unwrap();
+        welcome(world);
+        let update = world.sent().into_iter().find_map(|message| match message {
+            AgentToMaster::Update(update) => Some(update),
+            _ => None,
+        });
+        (update.unwrap().resource_version_uuid, last)
+    }
+
+    #[test]
+    fn a_master_that_has_ignored_the_last_attempt_learns_its_version() {
+        let mut world = World::registered();
+        let (version, last) = version_after_two_attempts(&mut world, |_| {});
+        assert_eq!(version, last.resource_version_uuid);
+        world.message(MasterToAgent::RunTask(run_message_after(&last, "t")));
+        assert_eq!(world.launches().len(), 1);
+    }
+
+    #[test]
+    fn a_master_that_may_have_missed_an_executors_end_keeps_its_version() {
+        let mut world = World::registered();
+        world.run(executor_task("t", "e"));
+        let container = world.launched("e");
+        world.subscribe("e");
+        let end = |world: &mut World| world.exited(container, Default::default());
+        assert_eq!(version_after_two_attempts(&mut world, end).0, None);
+    }
+
+    #[test]
+    fn a_launch_runs_while_the_agent_waits_to_register_again() {
+        let mut world = World::registered();
+        let (_, last) = version_after_two_attempts(&mut world, |_| {});
+        world.input(crate::Input::MasterDetected(crate::testing::master()));
+        world.message(MasterToAgent::RunTask(run_message_after(&last, "early")));
+        assert_eq!(world.launches().len(), 1);
+        world.timer(Timer::Registration);
+        assert_eq!(told(&mut world).unwrap().tasks[0].task_id.value, "early");
+
+        // This one has crossed with a registration, which the master may take for the whole truth.
+        world.message(MasterToAgent::RunTask(run_message_after(&last, "late")));
+        assert!(world.launches().is_empty());
+    }
+
+    #[test]
+    fn no_launch_runs_behind_an_ignored_operation() {
+        let mut world = World::registered();
+        let (_, last) = version_after_two_attempts(&mut world, |_| {});
+        world.input(crate::Input::MasterDetected(crate::testing::master()));
+        world.message(MasterToAgent::ApplyOperation(Default::default()));
+        world.message(MasterToAgent::RunTask(run_message_after(&last, "t")));
+        assert!(world.launches().is_empty());
     }
 
     #[test]
