@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeSet, HashMap};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -104,13 +105,8 @@ impl<A: Actor> Core<A> {
         self.next_task += 1;
         self.mailbox
             .activity(|activity| activity.pending.insert(key, pending));
-        let (mailbox, cause) = (Arc::clone(&self.mailbox), mark::current());
-        let name = pending.name;
-        let task = tokio::task::spawn_local(async move {
-            let event = task.await;
-            mark::within(cause, || mailbox.push(name, event));
-        });
-        self.tasks.insert(key, (task.abort_handle(), then));
+        let task = spawn(Arc::clone(&self.mailbox), pending.name, Box::pin(task));
+        self.tasks.insert(key, (task, then));
         key
     }
 
@@ -122,6 +118,21 @@ impl<A: Actor> Core<A> {
             .activity(|activity| activity.pending.remove(&key));
         then
     }
+}
+
+/// Runs a task, and puts its result into a mailbox. The task is boxed, or tokio's code would be compiled again for each
+/// timer and call of each actor.
+fn spawn(
+    mailbox: Arc<Mailbox>,
+    name: &'static str,
+    task: Pin<Box<dyn Future<Output = Event>>>,
+) -> AbortHandle {
+    let cause = mark::current();
+    let task = tokio::task::spawn_local(async move {
+        let event = task.await;
+        mark::within(cause, || mailbox.push(name, event));
+    });
+    task.abort_handle()
 }
 
 impl<A: Actor> Drop for Core<A> {
