@@ -81,6 +81,11 @@ async fn run(flags: Flags, rest: Vec<String>) -> Result<ExitReason, Problem> {
     logging::start(PROGRAM.name, &load(&log_program, &[], log_flags)?)
         .map_err(|error| format!("{error}. Choose a folder of your own with --work_dir"))?;
 
+    if cfg!(debug_assertions) {
+        say(
+            "These programs are unoptimised. For real use, build them with `cargo build --release -p mesos`.",
+        );
+    }
     say(&format!(
         "Starting a cluster in {}",
         local.work_dir.display()

@@ -36,6 +36,11 @@ pub fn run(
 
 /// Tells the log and systemd that a daemon is ready. Then waits until it has `ended`, or for SIGINT or SIGTERM.
 pub async fn serve(node: &Node, ended: impl Future<Output = ExitReason>) -> ExitReason {
+    if cfg!(debug_assertions) {
+        info!(
+            "this program is unoptimised; for real use, build it with `cargo build --release -p mesos`"
+        );
+    }
     info!("listening at {}", runtime::tls::url(node.address()));
     notify_ready();
     tokio::select! {
