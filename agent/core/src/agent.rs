@@ -62,7 +62,8 @@ pub struct Agent {
     pub(crate) awaits_response: bool,
     /// The reregistrations that the agent has sent since the master's last response.
     pub(crate) unanswered: Unanswered,
-    /// Whether an operation has failed or was ignored since the last attempt. The master assumes that it has succeeded.
+    /// Whether an operation has failed, or was dropped or ignored, while the master assumes that it has succeeded. No launch
+    /// runs then, since it may use the operation's result.
     pub(crate) has_skipped_operation: bool,
     /// Time of the last log line about an unreachable master. `None` while it can be reached.
     pub(crate) unreachable_logged: Option<Duration>,

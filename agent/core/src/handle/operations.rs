@@ -42,7 +42,7 @@ impl Agent {
         // After the next registration, the master sees that the operation is missing.
         if !self.is_master(from) || self.state.phase != Phase::Running {
             tracing::warn!(%from, "Ignoring an operation: not registered there");
-            self.has_skipped_operation = true;
+            self.has_skipped_operation |= self.state.phase != Phase::Running;
             return;
         }
         let uuid = parse_uuid(&message.operation_uuid);
@@ -116,6 +116,7 @@ impl Agent {
                 status.message = Some(message);
                 if state == OperationState::OperationDropped {
                     // It is outdated, so the last registration undoes it.
+                    self.has_skipped_operation = true;
                     self.await_response(turn);
                 } else if operation.agent_id.is_some() {
                     // A master that sends whole lists of resources would only send the same list again.

@@ -68,6 +68,7 @@ impl Agent {
                 self.connected(turn, message.connection.as_ref());
             }
         }
+        self.has_skipped_operation = false;
         for reconcile in &message.reconciliations {
             self.reconcile(turn, reconcile);
         }

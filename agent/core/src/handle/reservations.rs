@@ -88,6 +88,9 @@ impl Agent {
         let unanswered = std::mem::replace(&mut self.unanswered, Unanswered::None);
         if self.state.total != self.registered_total {
             tracing::info!("Reservations or volumes have changed meanwhile; registering again");
+            self.has_skipped_operation = true;
+            // Responses to further attempts with the former resources may be on their way.
+            self.unanswered = Unanswered::Different;
             return self.detect_again(turn);
         }
         self.state.oversubscribed = self.estimate();

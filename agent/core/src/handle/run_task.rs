@@ -159,7 +159,7 @@ impl Agent {
             tracing::warn!(%task, "Ignoring running a task: it is here already");
             return;
         }
-        if self.is_outdated(&request.resource_versions) {
+        if self.is_outdated(&request.resource_versions) || self.has_skipped_operation {
             // The master may have dropped the task since then, and given its resources to others.
             // If not, it asks for the task in its response to the last registration.
             tracing::warn!("Ignoring running tasks: the agent has registered again since");
@@ -611,6 +611,19 @@ mod tests {
         world.message(MasterToAgent::ApplyOperation(Default::default()));
         world.message(MasterToAgent::RunTask(run_message_after(&last, "t")));
         assert!(world.launches().is_empty());
+    }
+
+    #[test]
+    fn no_launch_runs_behind_a_dropped_operation_until_the_master_responds() {
+        let mut world = World::registered();
+        let outdated = world.request(1, Default::default());
+        let (_, last) = version_after_two_attempts(&mut world, |_| {});
+        world.message(MasterToAgent::ApplyOperation(outdated));
+        world.message(MasterToAgent::RunTask(run_message_after(&last, "t1")));
+        assert!(world.launches().is_empty());
+        welcome(&mut world);
+        world.message(MasterToAgent::RunTask(run_message_after(&last, "t2")));
+        assert_eq!(world.launches().len(), 1);
     }
 
     #[test]
