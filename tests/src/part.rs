@@ -4,10 +4,10 @@ use std::env;
 use std::io::{self, Write as _};
 use std::path::Path;
 
-/// A part that `./test NAME` adds. `tests/install-tools` lists its programs.
+/// A part that `./test NAME` runs. `tests/install-tools` lists its programs.
 #[derive(Debug, Clone, Copy)]
 pub enum Part {
-    /// Mounts, cgroups, other users, and hosts in namespaces. Each other part includes this one.
+    /// Mounts, cgroups, other users, and hosts in namespaces. All other parts need root, too.
     Root,
     /// Real servers of ZooKeeper.
     ZooKeeper,
