@@ -283,20 +283,26 @@ fn an_empty_folder_stays_empty() {
 
 #[test]
 fn a_damaged_manifest_changes_no_file_and_a_later_one_is_refused() {
+    // The manifest is read-only, so only root could overwrite it.
+    let replace_manifest = |site: &Site, text: &str| {
+        let path = site.manifest();
+        fs::remove_file(&path).unwrap();
+        fs::write(path, text).unwrap();
+    };
     let hash = "file:c13b2cb9a1d4c2b8e2b2c2d2e2f20000";
     let upwards = format!("mesos-kept 1\0entry 644 {hash} ../outside/a\0");
     for text in ["", "mesos-kept 1\0entry", "mesos-kept 1\0x\0", &upwards] {
         let site = Site::new("");
         site.start("a=1 b=1");
         site.write("a=task");
-        fs::write(site.manifest(), text).unwrap();
+        replace_manifest(&site, text);
         assert!(site.start("a=1 b=1")[0].contains("is damaged"));
         site.start("a=1 b=2");
         assert_eq!(site.content(), "a=task b=2");
     }
     let site = Site::new("");
     site.start("a=1");
-    fs::write(site.manifest(), "mesos-kept 2\0").unwrap();
+    replace_manifest(&site, "mesos-kept 2\0");
     let error = site.start_with("2", |top| create(top, "a=2")).unwrap_err();
     assert!(
         error
