@@ -9,22 +9,22 @@
 use std::fs::File;
 use std::time::Duration;
 
-use runtime::{Actor, Context, Declaration, Node, NodeConfig, Pid, Placement};
+use runtime::{Actor, Context, Declaration, ExitReason, Node, NodeConfig, Pid, Placement};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::sync::mpsc;
 
 const EVENT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Reports exits to the test.
-struct Linker(mpsc::UnboundedSender<Pid>);
+struct Linker(mpsc::UnboundedSender<(Pid, ExitReason)>);
 
 impl Actor for Linker {
     const KIND: &'static str = "linker";
 
     fn declare(_: &mut Declaration<Self>) {}
 
-    fn exited(&mut self, peer: &Pid, _: &mut Context<'_, Self>) {
-        let _ = self.0.send(peer.clone());
+    fn exited_with(&mut self, peer: &Pid, reason: ExitReason, _: &mut Context<'_, Self>) {
+        let _ = self.0.send((peer.clone(), reason));
     }
 }
 
@@ -37,7 +37,15 @@ fn a_link_exits_without_free_descriptors_and_works_later() {
         let far = Node::start(config()).await.unwrap();
         let (tell, mut exits) = mpsc::unbounded_channel();
         let linker = near.spawn("linker", Linker(tell), Placement::Here).unwrap();
-        let link = |peer: Pid| linker.call(move |_, context| context.link(&peer));
+        let peer = far.pid("nobody");
+        let mut link_until_exit = async || {
+            let target = peer.clone();
+            linker.call(move |_, context| context.link(&target));
+            let exit = tokio::time::timeout(EVENT_TIMEOUT, exits.recv()).await;
+            let (exited, reason) = exit.unwrap().unwrap();
+            assert_eq!(exited, peer);
+            reason
+        };
 
         setrlimit(
             Resource::Nofile,
@@ -48,20 +56,10 @@ fn a_link_exits_without_free_descriptors_and_works_later() {
         )
         .unwrap();
         let hogs: Vec<_> = std::iter::from_fn(|| File::open("/dev/null").ok()).collect();
-        let peer = far.pid("somebody");
-        link(peer.clone());
-        let exit = tokio::time::timeout(EVENT_TIMEOUT, exits.recv())
-            .await
-            .unwrap();
-        assert_eq!(exit, Some(peer.clone()));
+        assert_eq!(link_until_exit().await, ExitReason::ConnectionLost);
 
         drop(hogs);
-        link(peer);
-        // The other node has responded, so the link is connected, and nothing has exited.
-        while far.metrics().snapshot()["runtime/connections"] < 1.0 {
-            tokio::task::yield_now().await;
-        }
-        linker.ask(|_, _| ()).await.unwrap();
-        assert!(exits.is_empty());
+        // Only the other node can tell that it has no such actor.
+        assert_eq!(link_until_exit().await, ExitReason::Unknown);
     });
 }
