@@ -125,7 +125,7 @@ fn next_message<M: Described>(bytes: &mut &[u8]) -> io::Result<M> {
     let (message, rest) = split.ok_or_else(|| io::Error::other("the file is incomplete"))?;
     *bytes = rest;
     // The limit for messages from the network must not keep an agent from reading its own file.
-    M::decode(message).map_err(io::Error::other)
+    binary::decode_trusted(message).map_err(io::Error::other)
 }
 
 #[cfg(test)]

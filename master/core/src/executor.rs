@@ -6,7 +6,6 @@ use messages::{binary, v1};
 use model::Resources;
 use model::ids::{AgentId, ExecutorId};
 use model::validation::executor::RunningExecutor;
-use prost::Message as _;
 
 use crate::limits::RECORD_BYTES;
 
@@ -31,7 +30,7 @@ impl Executor {
         Self {
             id: ExecutorId::from(&info.executor_id),
             agent: agent.clone(),
-            is_large: info.encoded_len() > MAX_SHOWN_BYTES,
+            is_large: binary::encoded_size(&info) > MAX_SHOWN_BYTES,
             bytes: RECORD_BYTES + binary::size_in_memory(&info),
             info: Arc::new(info),
             resources,

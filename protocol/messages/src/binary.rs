@@ -1,8 +1,10 @@
 //! Encodes and decodes messages as binary protobuf.
 
+use crate::body::Body;
 use crate::table::Described;
 use crate::{memory, required};
 use bytes::Bytes;
+use prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint, key_len};
 
 pub use runtime_core::DecodeError;
 
@@ -15,7 +17,7 @@ pub use runtime_core::DecodeError;
 /// would take more than [`MAX_DECODED_BYTES`](crate::MAX_DECODED_BYTES).
 pub fn decode<T: Described>(body: &[u8]) -> Result<T, DecodeError> {
     memory::check(T::table(), body)?;
-    check(T::decode(body), body)
+    check(T::decode_body(Body::copied(body)), body)
 }
 
 /// Decodes a message whose `bytes` fields share the memory of `body`.
@@ -30,7 +32,16 @@ pub fn decode_bytes<T: Described>(body: Bytes) -> Result<T, DecodeError> {
 
 /// Decodes a message like [`decode_bytes`], without a limit on its memory.
 pub(crate) fn decode_unlimited<T: Described>(body: Bytes) -> Result<T, DecodeError> {
-    check(T::decode(body.clone()), &body)
+    check(T::decode_body(Body::shared(&body)), &body)
+}
+
+/// Decodes a message that this program has encoded. Checks neither its size nor its required fields.
+///
+/// # Errors
+///
+/// [`DecodeError::Malformed`] if the bytes are not a valid `T`.
+pub fn decode_trusted<T: Described>(body: &[u8]) -> Result<T, DecodeError> {
+    T::decode_body(Body::copied(body)).map_err(|error| DecodeError::Malformed(error.to_string()))
 }
 
 /// Checks the limit on the memory of a message that is decoded in parts.
@@ -55,17 +66,42 @@ pub fn decoded_size<T: Described>(body: &[u8]) -> Result<usize, DecodeError> {
 /// Returns the approximate size of a message in memory, in bytes, capped at
 /// [`MAX_DECODED_BYTES`](crate::MAX_DECODED_BYTES).
 pub fn size_in_memory<T: Described>(message: &T) -> usize {
-    decoded_size::<T>(&message.encode_to_vec()).unwrap_or(crate::MAX_DECODED_BYTES)
+    decoded_size::<T>(&to_vec(message)).unwrap_or(crate::MAX_DECODED_BYTES)
 }
 
 /// Returns the size of a message once it is encoded, in bytes.
 pub fn encoded_size<T: Described>(message: &T) -> usize {
-    message.encoded_len()
+    message.encoded_size()
 }
 
 /// Encodes a message.
 pub fn encode<T: Described>(message: &T) -> Bytes {
-    message.encode_to_vec().into()
+    to_vec(message).into()
+}
+
+/// Encodes a message into a vector without spare capacity.
+pub fn to_vec<T: Described>(message: &T) -> Vec<u8> {
+    let mut out = Vec::with_capacity(message.encoded_size());
+    append(message, &mut out);
+    out
+}
+
+/// Encodes a message at the end of `out`.
+pub fn append<T: Described>(message: &T, out: &mut Vec<u8>) {
+    message.append_to(out);
+}
+
+/// Encodes a message at the end of `out`, as the field of an outer message with this number.
+pub fn append_field<T: Described>(number: u32, message: &T, out: &mut Vec<u8>) {
+    encode_key(number, WireType::LengthDelimited, out);
+    encode_varint(message.encoded_size() as u64, out);
+    append(message, out);
+}
+
+/// Returns the number of bytes that [`append_field`] writes.
+pub fn field_size<T: Described>(number: u32, message: &T) -> usize {
+    let length = message.encoded_size();
+    key_len(number) + encoded_len_varint(length as u64) + length
 }
 
 fn check<T: Described>(

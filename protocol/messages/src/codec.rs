@@ -13,8 +13,8 @@ pub(crate) fn encode<T: Described + Message + Serialize>(
 ) -> Result<(), EncodeError> {
     match codec {
         Codec::Protobuf => {
-            out.reserve(message.encoded_len());
-            message.encode_raw(out);
+            out.reserve(binary::encoded_size(message));
+            binary::append(message, out);
             Ok(())
         }
         Codec::MessagePack | Codec::Json => {

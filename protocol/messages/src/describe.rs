@@ -1,5 +1,6 @@
 //! Macros that implement the message traits for the types listed by the build.
 
+use crate::body::Body;
 use crate::table::{Described, DescribedEnum, Enum, Field, Kind, Label, Shown, Table};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -8,6 +9,18 @@ macro_rules! describe_messages {
         impl Described for $type {
             fn table() -> &'static Table {
                 &$table
+            }
+
+            fn decode_body(body: Body<'_>) -> Result<Self, prost::DecodeError> {
+                prost::Message::decode(body)
+            }
+
+            fn append_to(&self, out: &mut Vec<u8>) {
+                prost::Message::encode_raw(self, out);
+            }
+
+            fn encoded_size(&self) -> usize {
+                prost::Message::encoded_len(self)
             }
         }
 

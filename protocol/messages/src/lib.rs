@@ -10,6 +10,7 @@
 //! tables of fields, so that one reader and one writer implement all rules.
 
 pub mod binary;
+mod body;
 mod codec;
 pub mod json;
 mod memory;

@@ -18,7 +18,7 @@ pub(crate) fn serialize<T: Described, S: Serializer>(
 ) -> Result<S::Ok, S::Error> {
     MessageView {
         table: T::table(),
-        bytes: &message.encode_to_vec(),
+        bytes: &crate::binary::to_vec(message),
     }
     .serialize(serializer)
 }

@@ -138,6 +138,8 @@ impl Node {
         }
         let home = |_| self.inner.threads.home().tokio.clone();
         let tokio = tokio::runtime::Handle::try_current().unwrap_or_else(home);
+        // With a box, all callers share one kind of tokio task.
+        let work: Box<dyn FnOnce() + Send> = Box::new(work);
         drop(tokio.spawn_blocking(work));
     }
 

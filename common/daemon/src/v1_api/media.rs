@@ -39,7 +39,7 @@ impl Media {
         match self {
             // Every message has a JSON form.
             Self::Json => json::to_json(message).unwrap_or_default(),
-            Self::Protobuf => binary::encode(message).to_vec(),
+            Self::Protobuf => binary::to_vec(message),
         }
     }
 
@@ -48,12 +48,12 @@ impl Media {
         match self {
             Self::Json => runtime::recordio::encode(&self.encode(message)),
             Self::Protobuf => {
-                let length = message.encoded_len();
+                let length = binary::encoded_size(message);
                 let digits = length.checked_ilog10().unwrap_or(0) as usize + 1;
                 let mut record = Vec::with_capacity(digits + 1 + length);
                 // Writing to a vector does not fail.
                 let _ = writeln!(record, "{length}");
-                message.encode_raw(&mut record);
+                binary::append(message, &mut record);
                 record
             }
         }

@@ -5,13 +5,13 @@ mod authorization;
 mod reservations;
 mod volumes;
 
+use messages::binary;
 use messages::v1::agent_info::capability::Type as Capability;
 use messages::v1::offer::{Operation, operation::Type};
 use model::operation::resources_mut;
 use model::resources::check::check_all;
 use model::validation::resources;
 use model::{Resource, Resources};
-use prost::Message as _;
 
 pub(crate) use authorization::authorize;
 
@@ -50,7 +50,7 @@ pub(crate) fn normalize(operation: &mut Operation, agent: &Agent) -> Result<(), 
         ));
     }
     for proto in resources_mut(operation) {
-        if proto.encoded_len() > MAX_RESOURCE_BYTES {
+        if binary::encoded_size(proto) > MAX_RESOURCE_BYTES {
             return Err(format!(
                 "A resource takes more than {MAX_RESOURCE_BYTES} bytes. Use shorter labels"
             ));

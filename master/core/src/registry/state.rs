@@ -7,9 +7,8 @@ use messages::v1::quota::QuotaConfig;
 use std::collections::BTreeMap;
 
 use messages::registry as proto;
-use messages::v1;
+use messages::{binary, v1};
 use model::ids::{AgentId, FrameworkId};
-use prost::Message as _;
 use runtime_core::Time;
 
 /// State that a new leading master needs from its predecessors: the agents, decisions of the
@@ -53,13 +52,13 @@ impl Admitted {
 
     /// Returns the agent's description.
     pub fn info(&self) -> v1::AgentInfo {
-        v1::AgentInfo::decode(&*self.info).unwrap_or_default()
+        binary::decode_trusted(&self.info).unwrap_or_default()
     }
 }
 
 /// Encodes an agent's description for [`Admitted`].
 pub(super) fn encode(info: &v1::AgentInfo) -> Box<[u8]> {
-    info.encode_to_vec().into()
+    binary::to_vec(info).into()
 }
 
 impl Registry {

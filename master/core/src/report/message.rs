@@ -3,7 +3,6 @@
 use messages::binary;
 use messages::internal::ReregisterSlaveMessage;
 use messages::wire::{Reader, Value};
-use prost::Message as _;
 use runtime_core::{Codec, DecodeError, EncodeError, Message};
 
 /// Number of the field `tasks` in `ReregisterSlaveMessage`.
@@ -22,12 +21,15 @@ pub struct Reregistration {
 impl Reregistration {
     /// Separates the message from its tasks, which are returned one by one.
     pub(super) fn parts(&mut self) -> (ReregisterSlaveMessage, impl Iterator<Item = &[u8]>) {
+        (std::mem::take(&mut self.rest), self.encoded_tasks())
+    }
+
+    fn encoded_tasks(&self) -> impl Iterator<Item = &[u8]> {
         let mut reader = Reader::new(&self.tasks);
-        let tasks = std::iter::from_fn(move || match reader.field() {
+        std::iter::from_fn(move || match reader.field() {
             Ok(Some((_, Value::Length(task)))) => Some(task),
             _ => None,
-        });
-        (std::mem::take(&mut self.rest), tasks)
+        })
     }
 }
 
@@ -52,8 +54,9 @@ pub(super) fn each_field(
 impl From<ReregisterSlaveMessage> for Reregistration {
     fn from(mut rest: ReregisterSlaveMessage) -> Self {
         let mut tasks = Vec::new();
-        prost::encoding::message::encode_repeated(TASKS, &rest.tasks, &mut tasks);
-        rest.tasks = Vec::new();
+        for task in std::mem::take(&mut rest.tasks) {
+            binary::append_field(TASKS, &task, &mut tasks);
+        }
         Self { rest, tasks }
     }
 }
@@ -65,7 +68,8 @@ impl Message for Reregistration {
     fn encode(&self, codec: Codec, out: &mut Vec<u8>) -> Result<(), EncodeError> {
         let mut whole = self.rest.clone();
         // A malformed task ends the list. The receiver would have refused the message for it.
-        let _ = whole.merge(self.tasks.as_slice());
+        let decode = |task| binary::decode_trusted(task).ok();
+        whole.tasks = self.encoded_tasks().map_while(decode).collect();
         Message::encode(&whole, codec, out)
     }
 

@@ -3,6 +3,8 @@
 //! The message is written in four parts, in the order of its declaration: the head, the resources,
 //! the statuses and the details. Responses reuse the parts that tasks share.
 
+use messages::binary::append_field;
+use messages::table::Described;
 use messages::wire::{put_bytes, put_varint};
 use prost::encoding::{
     WireType, btree_map, encode_key, encode_varint, encoded_len_varint, message, string,
@@ -44,7 +46,7 @@ impl Task {
     /// Appends the resources.
     pub(crate) fn encode_resources(&self, out: &mut Vec<u8>) {
         for resource in self.resources() {
-            message::encode(RESOURCES, &resource.to_proto(), out);
+            append_field(RESOURCES, &resource.to_proto(), out);
         }
     }
 
@@ -88,9 +90,9 @@ fn put_id(out: &mut Vec<u8>, number: u32, id: &str) {
     put_bytes(out, 1, id.as_bytes());
 }
 
-fn put_optional(out: &mut Vec<u8>, number: u32, value: Option<&impl prost::Message>) {
+fn put_optional(out: &mut Vec<u8>, number: u32, value: Option<&impl Described>) {
     if let Some(value) = value {
-        message::encode(number, value, out);
+        append_field(number, value, out);
     }
 }
 

@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
+use messages::binary::{append_field, decode_trusted, field_size};
 use messages::v1::TaskStatus;
 use messages::wire::{Reader, Value};
-use prost::Message as _;
-use prost::encoding::message;
 
 use crate::limits::MAX_STATUSES_PER_TASK;
 
@@ -25,7 +24,8 @@ pub(super) struct Statuses(Arc<[u8]>);
 
 impl Statuses {
     pub(super) fn new(statuses: &[TaskStatus]) -> Self {
-        let mut bytes = Vec::with_capacity(message::encoded_len_repeated(STATUSES, statuses));
+        let size = statuses.iter().map(|it| field_size(STATUSES, it)).sum();
+        let mut bytes = Vec::with_capacity(size);
         for status in statuses {
             encode(status, &mut bytes);
         }
@@ -66,7 +66,7 @@ impl Statuses {
             None => 0..self.0.len(),
         };
         let is_new = replaced.is_none();
-        let mut bytes = Vec::with_capacity(kept.len() + message::encoded_len(STATUSES, status));
+        let mut bytes = Vec::with_capacity(kept.len() + field_size(STATUSES, status));
         bytes.extend_from_slice(self.0.get(kept).unwrap_or_default());
         encode(status, &mut bytes);
         self.0 = bytes.into();
@@ -88,18 +88,18 @@ impl Statuses {
 
 fn encode(status: &TaskStatus, out: &mut Vec<u8>) {
     if status.data.is_none() {
-        return message::encode(STATUSES, status, out);
+        return append_field(STATUSES, status, out);
     }
     let without_data = TaskStatus {
         data: None,
         ..status.clone()
     };
-    message::encode(STATUSES, &without_data, out);
+    append_field(STATUSES, &without_data, out);
 }
 
 fn decode(status: &[u8]) -> TaskStatus {
     // Never fails, because the bytes were written by `encode`.
-    TaskStatus::decode(status).unwrap_or_default()
+    decode_trusted(status).unwrap_or_default()
 }
 
 /// Returns the state of an encoded status.

@@ -4,8 +4,9 @@
 //! Parsers merge consecutive messages. A *path* has the numbers of the fields that lead from the
 //! outermost message to an inner one.
 
+use messages::binary;
+use messages::table::Described;
 use messages::v1::master::response::Type;
-use prost::Message;
 use prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint, key_len};
 
 use super::items;
@@ -14,7 +15,7 @@ use crate::task::Task;
 use crate::views::output::{Items, Output, SharedParts};
 
 pub(super) async fn answer<W: Output>(snapshot: &Snapshot, kind: Type, out: &mut W) {
-    out.write(&super::empty(kind).encode_to_vec());
+    out.write(&binary::to_vec(&super::empty(kind)));
     // The fields of `Response`.
     match kind {
         Type::GetState => write_state(snapshot, &[9], out).await,
@@ -27,7 +28,8 @@ pub(super) async fn answer<W: Output>(snapshot: &Snapshot, kind: Type, out: &mut
 }
 
 pub(super) async fn subscribed<W: Output>(snapshot: &Snapshot, out: &mut W) {
-    out.write(&super::subscribed_event(Some(super::heartbeat())).encode_to_vec());
+    let event = super::subscribed_event(Some(super::heartbeat()));
+    out.write(&binary::to_vec(&event));
     // `Event.subscribed.get_state`.
     write_state(snapshot, &[2, 1], out).await;
 }
@@ -63,11 +65,11 @@ async fn write_agents<W: Output>(snapshot: &Snapshot, path: &[u32], out: &mut W)
     list(&below(path, 2), items::recovered_agents(snapshot), out).await;
 }
 
-async fn list<W: Output, M: Message>(path: &[u32], items: Items<'_, M>, out: &mut W) {
+async fn list<W: Output, M: Described>(path: &[u32], items: Items<'_, M>, out: &mut W) {
     let (mut head, mut body) = (Vec::new(), Vec::new());
     for item in items {
         body.clear();
-        item.encode_raw(&mut body);
+        binary::append(&item, &mut body);
         write_part(path, &body, &mut head, out);
         out.pause().await;
     }
