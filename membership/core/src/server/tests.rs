@@ -23,7 +23,7 @@ fn host(number: u8) -> Ipv4Addr {
 }
 
 /// A cluster whose servers are the hosts 1 to 3. At first only host 1 has joined.
-struct Site {
+struct Fixture {
     /// The servers that run, from host 1 on.
     servers: Vec<Server>,
     /// The index of the server that gets the calls.
@@ -37,7 +37,7 @@ struct Site {
     now: Duration,
 }
 
-impl Site {
+impl Fixture {
     fn new() -> Self {
         let (authority, addresses) = (
             Authority::new(Vec::new()).unwrap(),
@@ -59,13 +59,13 @@ impl Site {
 
     /// Returns a cluster in which all servers run.
     fn complete() -> Self {
-        let mut site = Self::new();
-        let ticket = site.ticket(TokenKind::Server);
+        let mut fixture = Self::new();
+        let ticket = fixture.ticket(TokenKind::Server);
         for number in [2, 3] {
-            site.start_server(&ticket, number).unwrap();
+            fixture.start_server(&ticket, number).unwrap();
         }
-        site.tick();
-        site
+        fixture.tick();
+        fixture
     }
 
     /// Lets a new machine join as a server.
@@ -221,7 +221,7 @@ fn assert_refused<T: std::fmt::Debug>(result: Result<T, String>, reason: &str) {
 
 #[test]
 fn a_token_gives_only_its_own_role_and_address() {
-    let mut server = Site::new();
+    let mut server = Fixture::new();
     let [of_server, of_agent, of_admin] =
         [TokenKind::Server, TokenKind::Agent, TokenKind::Admin].map(|it| server.ticket(it));
     let promoted = Ticket {
@@ -232,7 +232,7 @@ fn a_token_gives_only_its_own_role_and_address() {
         seconds: u32::MAX,
         ..of_agent.clone()
     };
-    let foreign = Site::new().ticket(TokenKind::Agent);
+    let foreign = Fixture::new().ticket(TokenKind::Agent);
     for (ticket, from, claimed, reason) in [
         (&of_agent, 2, 2, "is a server"),
         (&of_agent, 4, 5, "sees this machine as 10.0.0.4"),
@@ -276,7 +276,7 @@ fn a_token_gives_only_its_own_role_and_address() {
 
 #[test]
 fn a_machine_returns_after_years_but_not_after_its_removal() {
-    let mut server = Site::new();
+    let mut server = Fixture::new();
     let (machine, _) = server
         .join_as(&server.ticket(TokenKind::Agent), 4, 4)
         .unwrap();
@@ -306,9 +306,9 @@ fn a_machine_returns_after_years_but_not_after_its_removal() {
 
 #[test]
 fn attempts_are_limited_for_each_address() {
-    let mut server = Site::new();
+    let mut server = Fixture::new();
     let (wrong, right) = (
-        Site::new().ticket(TokenKind::Agent),
+        Fixture::new().ticket(TokenKind::Agent),
         server.ticket(TokenKind::Agent),
     );
     for _ in 0..MAX_ATTEMPTS {
@@ -322,7 +322,7 @@ fn attempts_are_limited_for_each_address() {
 
 #[test]
 fn a_reset_ends_the_password_and_its_tokens() {
-    let mut server = Site::new();
+    let mut server = Fixture::new();
     let log_in = Call::LogIn {
         ticket: server.ticket(TokenKind::Reader),
     };
@@ -352,7 +352,7 @@ fn a_reset_ends_the_password_and_its_tokens() {
 
 #[test]
 fn a_framework_loses_its_certificate_with_its_login() {
-    let mut server = Site::new();
+    let mut server = Fixture::new();
     let add = |name: &str, at| Request::AddFramework {
         name: name.to_owned(),
         secret: Secret::random(),
@@ -384,8 +384,8 @@ fn a_framework_loses_its_certificate_with_its_login() {
 
 #[test]
 fn a_member_logs_in_with_its_token_until_it_is_removed() {
-    let mut server = Site::new();
-    let ask = |server: &mut Site, request| {
+    let mut server = Fixture::new();
+    let ask = |server: &mut Fixture, request| {
         let secret = server.secret("admin");
         let principal = "admin".to_owned();
         server.call::<Option<String>>(
@@ -402,7 +402,7 @@ fn a_member_logs_in_with_its_token_until_it_is_removed() {
         member: member.to_owned(),
         secret: Secret::random(),
     };
-    let log_in = |server: &mut Site, ticket: &Ticket| {
+    let log_in = |server: &mut Fixture, ticket: &Ticket| {
         let ticket = ticket.clone();
         server
             .call::<Password>(1, Call::LogIn { ticket })
@@ -453,12 +453,12 @@ fn a_member_logs_in_with_its_token_until_it_is_removed() {
 
 #[test]
 fn the_first_person_waits_for_all_servers_and_takes_her_teams_with_her() {
-    let mut server = Site::new();
+    let mut server = Fixture::new();
     let ticket = server.ticket(TokenKind::Server);
     server.start_server(&ticket, 2).unwrap();
     server.cut_off = vec![3];
     server.start_server(&ticket, 3).unwrap();
-    let ask = |server: &mut Site, principal: &str, request| {
+    let ask = |server: &mut Fixture, principal: &str, request| {
         let secret = server.secret(principal);
         server.call::<Value>(
             9,

@@ -6,7 +6,7 @@ use tempfile::TempDir;
 use super::*;
 
 /// A volume, and a folder beside it that nothing may change.
-struct Site {
+struct Fixture {
     folder: TempDir,
     subpath: &'static str,
 }
@@ -41,7 +41,7 @@ fn describe(top: &Path, folder: &Path, found: &mut Vec<String>) {
     }
 }
 
-impl Site {
+impl Fixture {
     fn new(subpath: &'static str) -> Self {
         let folder = tempfile::tempdir().unwrap();
         create(folder.path(), "volume/ image/ outside/a=safe");
@@ -130,104 +130,104 @@ impl Site {
 
 #[test]
 fn each_side_keeps_its_changes_and_a_conflict_loses_nothing() {
-    let site = Site::new("");
+    let fixture = Fixture::new("");
     let first = "both=1 deleted=1 gone/a=1 own=1 retained=1 theirs=1 used/a=1 link>own";
-    assert!(site.start(first).is_empty());
-    site.write("both=task retained=task theirs=task used/b=task");
-    fs::remove_file(site.path("deleted")).unwrap();
-    let before = site.content();
-    assert!(site.start(first).is_empty());
-    assert_eq!(site.content(), before);
+    assert!(fixture.start(first).is_empty());
+    fixture.write("both=task retained=task theirs=task used/b=task");
+    fs::remove_file(fixture.path("deleted")).unwrap();
+    let before = fixture.content();
+    assert!(fixture.start(first).is_empty());
+    assert_eq!(fixture.content(), before);
 
-    let notes = site.start("both=2 deleted=1 new/a=2 own=2 theirs=1 link>both");
+    let notes = fixture.start("both=2 deleted=1 new/a=2 own=2 theirs=1 link>both");
     assert_eq!(
-        site.content(),
+        fixture.content(),
         ".both.saved-1~=task both=2 link>both new/ new/a=2 own=2 retained=task theirs=task used/ used/b=task"
     );
     assert!(notes[0].contains("\"/app/retained\" stays"), "{notes:?}");
     assert!(notes[1].contains("/app/both") && notes[1].contains(".both.saved-1~"));
 
-    site.write("both=again");
-    site.start("both=1");
-    let content = site.content();
+    fixture.write("both=again");
+    fixture.start("both=1");
+    let content = fixture.content();
     assert!(content.starts_with(".both.saved-1~=task .both.saved-2~=again both=1 retained"));
 }
 
 #[test]
 fn without_a_manifest_no_upload_replaces_a_containers_data() {
-    let site = Site::new("");
-    site.write("data=live log=live");
+    let fixture = Fixture::new("");
+    fixture.write("data=live log=live");
     for upload in ["a=1 data=1", "a=2 data=2"] {
-        assert!(site.start(upload)[0].contains("would replace \"/app/data\""));
-        assert_eq!(site.content(), "data=live log=live");
+        assert!(fixture.start(upload)[0].contains("would replace \"/app/data\""));
+        assert_eq!(fixture.content(), "data=live log=live");
     }
-    fs::remove_file(site.path("data")).unwrap();
-    assert!(site.start("a=2 data=2").is_empty());
-    assert_eq!(site.content(), "a=2 data=2 log=live");
+    fs::remove_file(fixture.path("data")).unwrap();
+    assert!(fixture.start("a=2 data=2").is_empty());
+    assert_eq!(fixture.content(), "a=2 data=2 log=live");
 }
 
 #[test]
 fn a_first_upload_replaces_the_images_files_and_empty_entries() {
-    let site = Site::new("");
-    site.write("../image/conf=image conf=image file= folder/ own=task same=1");
-    assert!(site.start("conf=1 file=1 folder=1 same=1").is_empty());
-    assert_eq!(site.content(), "conf=1 file=1 folder=1 own=task same=1");
+    let fixture = Fixture::new("");
+    fixture.write("../image/conf=image conf=image file= folder/ own=task same=1");
+    assert!(fixture.start("conf=1 file=1 folder=1 same=1").is_empty());
+    assert_eq!(fixture.content(), "conf=1 file=1 folder=1 own=task same=1");
 }
 
 #[test]
 fn an_interrupted_first_upload_ends_in_the_next_one() {
-    let site = Site::new("");
-    site.announce("a=1 b=1 c=1");
-    site.write("a=1 b=");
-    assert!(site.start("a=2 b=2 c=2").is_empty());
-    assert_eq!(site.content(), "a=2 b=2 c=2");
+    let fixture = Fixture::new("");
+    fixture.announce("a=1 b=1 c=1");
+    fixture.write("a=1 b=");
+    assert!(fixture.start("a=2 b=2 c=2").is_empty());
+    assert_eq!(fixture.content(), "a=2 b=2 c=2");
 }
 
 #[test]
 fn files_and_folders_take_each_others_place() {
-    let site = Site::new("in/here");
-    site.start("a=1 b/x=1 c/x=1");
-    site.write("in/here/c/y=task");
-    site.start("a/x=2 b=2 c=2");
+    let fixture = Fixture::new("in/here");
+    fixture.start("a=1 b/x=1 c/x=1");
+    fixture.write("in/here/c/y=task");
+    fixture.start("a/x=2 b=2 c=2");
     assert_eq!(
-        site.content().replace("in/here/", ""),
+        fixture.content().replace("in/here/", ""),
         "in/  .c.saved-1~/ .c.saved-1~/y=task a/ a/x=2 b=2 c=2"
     );
 }
 
 #[test]
 fn no_link_of_a_container_is_followed() {
-    let site = Site::new("");
-    site.start("file=1 folder/a=safe removed/a=safe");
+    let fixture = Fixture::new("");
+    fixture.start("file=1 folder/a=safe removed/a=safe");
     for name in ["folder", "removed"] {
-        fs::remove_dir_all(site.path(name)).unwrap();
+        fs::remove_dir_all(fixture.path(name)).unwrap();
     }
-    fs::remove_file(site.path("file")).unwrap();
-    site.write(
+    fs::remove_file(fixture.path("file")).unwrap();
+    fixture.write(
         "file>../outside/a folder>../outside removed>../outside .mesos-kept.new>../outside/a",
     );
-    site.start("file=2 folder/a=2");
+    fixture.start("file=2 folder/a=2");
     assert_eq!(
-        site.content(),
+        fixture.content(),
         ".file.saved-1~>../outside/a .folder.saved-1~>../outside file=2 folder/ folder/a=2 removed>../outside"
     );
 }
 
 #[test]
 fn a_single_file_stays_the_same_file_for_its_mounts() {
-    let site = Site::new("a.json");
-    let start = |text: &str| site.start_with(text, |it| fs::write(it, text).unwrap());
+    let fixture = Fixture::new("a.json");
+    let start = |text: &str| fixture.start_with(text, |it| fs::write(it, text).unwrap());
     start("first").unwrap();
-    let mounted = File::open(site.path("a.json")).unwrap();
-    site.write("a.json=task");
+    let mounted = File::open(fixture.path("a.json")).unwrap();
+    fixture.write("a.json=task");
     assert_eq!(start("2").unwrap().len(), 1);
-    assert_eq!(site.content(), ".a.json.saved-1~=task a.json=2");
+    assert_eq!(fixture.content(), ".a.json.saved-1~=task a.json=2");
     assert_eq!(io::read_to_string(mounted).unwrap(), "2");
 
-    fs::remove_file(site.path("a.json")).unwrap();
+    fs::remove_file(fixture.path("a.json")).unwrap();
     start("2").unwrap();
-    assert!(site.path("a.json").is_file());
-    let whole = Site::new("").start_with("1", |it| fs::write(it, "").unwrap());
+    assert!(fixture.path("a.json").is_file());
+    let whole = Fixture::new("").start_with("1", |it| fs::write(it, "").unwrap());
     assert!(whole.unwrap_err().to_string().contains("subpath"));
 }
 
@@ -239,20 +239,20 @@ fn an_interrupted_update_ends_in_whichever_upload_comes_next() {
         (new, "a=2 b=2 c=2 extra=2 own=task"),
         ("a=3 own=1", "a=3 own=task"),
     ] {
-        let site = Site::new("");
-        site.start(old);
-        site.write("own=task");
-        site.announce(new);
-        site.write("a=2 b= extra=2 .mesos-kept.new=half");
-        fs::remove_file(site.path("gone")).unwrap();
-        assert!(site.start(next).is_empty());
-        assert_eq!(site.content(), expected);
+        let fixture = Fixture::new("");
+        fixture.start(old);
+        fixture.write("own=task");
+        fixture.announce(new);
+        fixture.write("a=2 b= extra=2 .mesos-kept.new=half");
+        fs::remove_file(fixture.path("gone")).unwrap();
+        assert!(fixture.start(next).is_empty());
+        assert_eq!(fixture.content(), expected);
     }
 }
 
 #[test]
 fn a_mode_changes_only_with_the_uploads_mode() {
-    let site = Site::new("");
+    let fixture = Fixture::new("");
     let chmod =
         |path: &Path, mode| fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
     let start = |text: &str, mode| {
@@ -260,23 +260,23 @@ fn a_mode_changes_only_with_the_uploads_mode() {
             create(top, &format!("a={text}"));
             chmod(&top.join("a"), mode);
         };
-        site.start_with(&format!("{text}{mode}"), make).unwrap();
-        site.path("a").metadata().unwrap().mode() & 0o7777
+        fixture.start_with(&format!("{text}{mode}"), make).unwrap();
+        fixture.path("a").metadata().unwrap().mode() & 0o7777
     };
     assert_eq!(start("1", 0o600), 0o600);
-    chmod(&site.path("a"), 0o4640);
+    chmod(&fixture.path("a"), 0o4640);
     assert_eq!(start("2", 0o600), 0o640);
-    site.write("a=task");
+    fixture.write("a=task");
     assert_eq!(start("2", 0o755), 0o755);
-    assert_eq!(site.content(), "a=task");
+    assert_eq!(fixture.content(), "a=task");
 }
 
 #[test]
 fn an_empty_folder_stays_empty() {
-    let site = Site::new("");
+    let fixture = Fixture::new("");
     for entries in ["./", "a=1", "./"] {
-        site.start(entries);
-        let count = site.path("").read_dir().unwrap().count();
+        fixture.start(entries);
+        let count = fixture.path("").read_dir().unwrap().count();
         assert_eq!(count == 0, entries == "./");
     }
 }
@@ -284,26 +284,28 @@ fn an_empty_folder_stays_empty() {
 #[test]
 fn a_damaged_manifest_changes_no_file_and_a_later_one_is_refused() {
     // The manifest is read-only, so only root could overwrite it.
-    let replace_manifest = |site: &Site, text: &str| {
-        let path = site.manifest();
+    let replace_manifest = |fixture: &Fixture, text: &str| {
+        let path = fixture.manifest();
         fs::remove_file(&path).unwrap();
         fs::write(path, text).unwrap();
     };
     let hash = "file:c13b2cb9a1d4c2b8e2b2c2d2e2f20000";
     let upwards = format!("mesos-kept 1\0entry 644 {hash} ../outside/a\0");
     for text in ["", "mesos-kept 1\0entry", "mesos-kept 1\0x\0", &upwards] {
-        let site = Site::new("");
-        site.start("a=1 b=1");
-        site.write("a=task");
-        replace_manifest(&site, text);
-        assert!(site.start("a=1 b=1")[0].contains("is damaged"));
-        site.start("a=1 b=2");
-        assert_eq!(site.content(), "a=task b=2");
+        let fixture = Fixture::new("");
+        fixture.start("a=1 b=1");
+        fixture.write("a=task");
+        replace_manifest(&fixture, text);
+        assert!(fixture.start("a=1 b=1")[0].contains("is damaged"));
+        fixture.start("a=1 b=2");
+        assert_eq!(fixture.content(), "a=task b=2");
     }
-    let site = Site::new("");
-    site.start("a=1");
-    replace_manifest(&site, "mesos-kept 2\0");
-    let error = site.start_with("2", |top| create(top, "a=2")).unwrap_err();
+    let fixture = Fixture::new("");
+    fixture.start("a=1");
+    replace_manifest(&fixture, "mesos-kept 2\0");
+    let error = fixture
+        .start_with("2", |top| create(top, "a=2"))
+        .unwrap_err();
     assert!(
         error
             .to_string()
@@ -313,11 +315,11 @@ fn a_damaged_manifest_changes_no_file_and_a_later_one_is_refused() {
 
 #[test]
 fn a_manifest_of_format_1_stays_readable() {
-    let site = Site::new("");
+    let fixture = Fixture::new("");
     let entry = "entry 644 file:6b86b273ff34fce19d6b804eff5a3f57 a b";
     let text = format!("mesos-kept 1\0upload x\0entry 755 folder \0{entry}\0");
-    fs::write(site.path(".mesos-kept-e3b0c44298fc1c14"), text).unwrap();
-    fs::write(site.path("a b"), "1").unwrap();
-    site.start("c=1");
-    assert_eq!(site.content(), "c=1");
+    fs::write(fixture.path(".mesos-kept-e3b0c44298fc1c14"), text).unwrap();
+    fs::write(fixture.path("a b"), "1").unwrap();
+    fixture.start("c=1");
+    assert_eq!(fixture.content(), "c=1");
 }
