@@ -40,6 +40,9 @@ use plan::Plan;
 use seams::Seams;
 use simulator::parts::start_logging;
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Default number of seeds. `SIM_SEEDS` overrides it.
 const SEEDS: u64 = 100;
 /// Seeds to repeat, to check that simulations are deterministic.
