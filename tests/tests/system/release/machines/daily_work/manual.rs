@@ -20,8 +20,9 @@ ln -s /usr/lib/postgresql/*/bin/pg_* $folder/usr/local/bin"#;
 /// Takes the place of the steps that start a cluster, and gives the pages' variables their values.
 const PRELUDE: &str = r#"
 cargo() { :; }
-mkdir -p target/release
-printf '#!/bin/sh\necho Ready\n' | install /dev/stdin target/release/mesos-local
+for build in debug release; do
+  printf '#!/bin/sh\necho Ready\n' | install -D /dev/stdin target/$build/mesos-local
+done
 export ADMIN_LOGIN=$(cat admin.login) BACKUPS=/srv/backups WORK_DIR=/var/lib/mesos MESOS_TASK_USER=nobody
 "#;
 
