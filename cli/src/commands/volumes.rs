@@ -77,7 +77,7 @@ impl Volumes {
             Some(Change::Create(create)) => create.run(cluster).await,
             Some(Change::Resize { name, size }) => {
                 if let Some(volume) = ServiceVolumes::read(cluster).await.named(&name.id) {
-                    if volume.sharers.is_some() {
+                    if volume.consumers.is_some() {
                         return Err("A volume of a group can't be resized.".into());
                     }
                     let service = &volume.service;
@@ -108,7 +108,7 @@ impl Volumes {
                     None => {
                         let copies = of_services
                             .iter()
-                            .filter(|it| it.sharers.is_some() && it.service == name.id);
+                            .filter(|it| it.consumers.is_some() && it.service == name.id);
                         let copies: Vec<_> = copies
                             .map(|it| format!("{} ({}, on {})", it.id, it.state, it.host))
                             .collect();

@@ -137,7 +137,7 @@ fn volume_row(it: &VolumeStatus) -> [String; 6] {
         None => format!("…/{}", it.id),
     };
     let (state, host) = (it.state.clone(), it.host.clone());
-    let (name, instance) = match it.sharers {
+    let (name, instance) = match it.consumers {
         Some(_) => (it.service.clone(), "all".to_owned()),
         None => (it.path.clone(), it.instance_name()),
     };

@@ -54,8 +54,8 @@ impl Senders {
         let mut senders = Self::default();
         let Self { agents, frameworks } = &mut senders;
         agents.0.extend(model::uploads::AGENT_MESSAGES);
-        // The `Report` of the crate `group-network`, with which agents answer a scheduler.
-        agents.0.insert("mesos.networks.v1.Report");
+        // The messages of the crates `group-network` and `transfers` with which agents answer a scheduler.
+        (agents.0).extend(["mesos.networks.v1.Report", "mesos.volumes.v1.Described"]);
         if actor == "master" {
             AgentToMaster::visit(agents);
             ClientToAuthenticator::visit(agents);

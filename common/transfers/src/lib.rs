@@ -1,7 +1,9 @@
 //! The terms on which commands, agents and the fetcher copy the data of persistent volumes.
 //!
 //! A command asks an agent for an export or import. The agent checks the request, and passes the archive from or to
-//! `mesos-fetcher`, which alone reads and writes its format.
+//! `mesos-fetcher`, which alone reads and writes its format. [`descriptions`] has the terms between schedulers and agents.
+
+pub mod descriptions;
 
 use std::path::PathBuf;
 
@@ -66,6 +68,8 @@ pub struct Contents {
     pub archive_bytes: u64,
     /// Number of sockets and devices, which no archive has.
     pub special_files: u64,
+    /// Time of the latest change of any entry, in seconds since 1970. 0 from an agent of release 1.13.
+    pub modified: u64,
 }
 
 /// The state of a volume.
@@ -96,4 +100,6 @@ pub struct Losses {
     pub owners: u64,
     /// Extended attributes that the sender may not set, or that the file system refuses.
     pub attributes: u64,
+    /// Devices in an archive from another program, which no volume gets.
+    pub devices: u64,
 }

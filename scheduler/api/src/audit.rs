@@ -105,6 +105,7 @@ fn describe(change: &Change) -> String {
         Change::Retire(name) => format!("remove {name}"),
         Change::PutGroup(name, _) => format!("define group {name}"),
         Change::RemoveGroup(name) => format!("remove group {name}"),
+        Change::DestroyVolumes(name) => format!("destroy the volumes of group {name}"),
     }
 }
 

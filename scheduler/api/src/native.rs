@@ -4,7 +4,7 @@ use model::AgentId;
 use runtime::http::Response;
 use scheduler_core::request::{Adoption, Change, Expect, Request};
 use scheduler_core::spec::Service;
-use scheduler_core::state::{State, Workload};
+use scheduler_core::state::{Owner, State, VolumeName, Workload};
 use scheduler_core::{Name, Timestamp, Version, join_arguments};
 use scheduler_formats::status::{
     DeploymentStatus, Evacuation, InstanceAddresses, Receipt, RunInputs, Status, VersionStatus,
@@ -22,22 +22,14 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
     let (state, now) = (call.state, call.now);
     let change = |change| Ok(receipt(call.deploy(vec![change])?, Vec::new()));
     match (call.method(), path) {
-        ("GET", ["workloads"]) => ok(&Vec::from_iter(
-            state.listed().map(|it| Status::brief(it, now)),
-        )),
+        ("GET", ["workloads"]) => ok(&Status::all(state, now)),
         ("GET", ["workloads", path @ ..]) => ok(&Status::full(find(state, path)?, state, now)),
         ("POST", ["workloads"]) => deploy(call),
         ("GET", ["definitions", path @ ..]) => definition(call, find(state, path)?),
         ("GET", ["addresses", path @ ..]) => ok(&InstanceAddresses::all(find(state, path)?, now)),
         ("GET", ["history", path @ ..]) => ok(&VersionStatus::all(find(state, path)?, state)),
-        ("DELETE", ["groups", path @ ..]) => change_group(call, path, |it| {
-            let has_remains = !it.is_removed || it.volume_holders().next().is_some();
-            has_remains.then(|| Change::Remove(it.name.clone()))
-        }),
-        ("POST", ["restart-group", path @ ..]) => change_group(call, path, |it| {
-            let is_service = !it.is_removed && it.spec().service().is_some();
-            is_service.then(|| Change::Restart(it.name.clone()))
-        }),
+        ("DELETE", ["groups", path @ ..]) => remove_group(call, &name(path)?),
+        ("POST", ["restart-group", path @ ..]) => restart_group(call, &name(path)?),
         ("DELETE", ["workloads", path @ ..]) => change(Change::Remove(existing(state, path)?)),
         ("POST", ["scale", path @ ..]) => {
             let missing = || Error::new(400, "the parameter 'instances' is required");
@@ -131,22 +123,17 @@ pub(crate) fn find<'a>(state: &'a State, path: &[&str]) -> Result<&'a Workload, 
     let name = name(path)?;
     let unknown = || {
         let mut present = state.workloads.values().filter(|it| !it.is_removed);
-        let is_volume = |it: &Name| it.kept_volume() == Some(name.as_str());
+        let is_volume = |it: &VolumeName| it.to_string() == name.as_str();
         let advice = match present.find(|it| it.name.is_within(&name)) {
             Some(member) => Some(format!(
                 ". It is a group: name one of its members, such as '{}'",
                 member.name
             )),
-            None if state.workloads.keys().any(is_volume) => {
+            None if state.volumes.keys().any(is_volume) => {
                 Some(". It is a volume: see `mesos volumes`".to_owned())
             }
             None => {
-                let known = || {
-                    state
-                        .workloads
-                        .keys()
-                        .filter(|it| it.kept_volume().is_none())
-                };
+                let known = || state.workloads.keys();
                 let meant =
                     below_a_team(&name, known()).or_else(|| similar_name(&name, known()).cloned());
                 meant.map(|it| format!(". Did you mean '{it}'?"))
@@ -293,19 +280,38 @@ fn receipt_with_warnings(
     })
 }
 
-/// Changes the workloads of a group in one deployment.
-fn change_group(
-    call: &Call<'_>,
-    path: &[&str],
-    change: fn(&Workload) -> Option<Change>,
-) -> Handled {
-    let group = name(path)?;
-    let all = call.state.workloads.values();
-    let members = all.filter(|it| it.name.is_within(&group));
-    match Vec::from_iter(members.filter_map(|it| change(it))) {
-        none if none.is_empty() => Err(Error::new(404, format!("'{group}' has no services"))),
-        changes => Ok(receipt(call.deploy(changes)?, Vec::new())),
+/// Removes all services and jobs of a group, and destroys their volumes and those of the group.
+fn remove_group(call: &Call<'_>, group: &Name) -> Handled {
+    let state = call.state;
+    let members = state
+        .workloads
+        .values()
+        .filter(|it| it.name.is_within(group));
+    let remains = members.filter(|it| !it.is_removed || state.has_own_volumes(&it.name));
+    let mut changes: Vec<_> = remains.map(|it| Change::Remove(it.name.clone())).collect();
+    let is_own = |it: &VolumeName| matches!(&it.owner, Owner::Group(own) if own.is_within(group));
+    if state.volumes.keys().any(is_own) {
+        changes.push(Change::DestroyVolumes(group.clone()));
     }
+    change_group(call, group, changes)
+}
+
+fn restart_group(call: &Call<'_>, group: &Name) -> Handled {
+    let services = call.state.services().filter(|it| it.name.is_within(group));
+    change_group(
+        call,
+        group,
+        services
+            .map(|it| Change::Restart(it.name.clone()))
+            .collect(),
+    )
+}
+
+fn change_group(call: &Call<'_>, group: &Name, changes: Vec<Change>) -> Handled {
+    if changes.is_empty() {
+        return Err(Error::new(404, format!("'{group}' has no services")));
+    }
+    Ok(receipt(call.deploy(changes)?, Vec::new()))
 }
 
 /// Answers whether a secret has the value in the body. A client that may change it could also read it with a task.

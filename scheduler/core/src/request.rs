@@ -229,6 +229,8 @@ pub enum Change {
     PutGroup(Name, Vec<Name>),
     /// Removes a group and those below it. Their services need changes of their own.
     RemoveGroup(Name),
+    /// Destroys the volumes of a group and of those below it. No definition may name them any more.
+    DestroyVolumes(Name),
 }
 
 /// The condition under which a definition is stored.

@@ -253,12 +253,31 @@ impl Status {
         volume.map_or(&self.name, |it| it.0)
     }
 
+    /// Summarizes all services and jobs, and the volumes of groups that nothing names. Commands look for those in this
+    /// list before they remove a group.
+    pub fn all(state: &State, now: Timestamp) -> Vec<Self> {
+        let left = state.left_volumes().map(|it| Self {
+            name: format!("{}#volume", it.name),
+            summary: "left, keeps its data".to_owned(),
+            has_volumes: true,
+            is_volume: true,
+            ..Self::default()
+        });
+        let workloads = state
+            .workloads
+            .values()
+            .map(|it| Self::brief(it, state, now));
+        let mut all: Vec<_> = workloads.chain(left).collect();
+        all.sort_by(|one, other| one.name.cmp(&other.name));
+        all
+    }
+
     /// Summarizes a workload, without the lists.
-    pub fn brief(workload: &Workload, now: Timestamp) -> Self {
+    pub fn brief(workload: &Workload, state: &State, now: Timestamp) -> Self {
         let spec = workload.spec();
         let (mut summary, is_failing) = match spec.job() {
             Some(job) => job_summary(workload, job, now),
-            None => service_summary(workload, now),
+            None => service_summary(workload, state, now),
         };
         let waiting = workload.waiting.as_ref();
         let obstacle = workload.obstacle.as_ref();
@@ -326,14 +345,13 @@ impl Status {
             never_fits,
             advice: advice
                 .or_else(|| fault.map(port_faults::advice))
-                .or_else(|| volume_moves::interrupted(workload))
+                .or_else(|| volume_moves::interrupted(workload, state))
                 .or(misplaced.map(|it| format!("Its constraints {it}.")))
                 .or(rebalance),
             deployment: workload.deployment.clone(),
             has_volumes: spec.task.has_persistent_volumes()
-                || workload.volume_holders().next().is_some(),
+                || state.has_own_volumes(&workload.name),
             has_only_group_volumes: spec.task.needs_placeholder(),
-            is_volume: workload.is_keeper(),
             version: workload.current.version.to_string(),
             command: command(&spec.task),
             published: addresses::published(workload, Protocol::Tcp),
@@ -349,7 +367,7 @@ impl Status {
     /// Describes a workload with its instances, versions and runs.
     pub fn full(workload: &Workload, state: &State, now: Timestamp) -> Self {
         let later = reasons::awaited_later(workload, state);
-        let mut brief = Self::brief(workload, now);
+        let mut brief = Self::brief(workload, state, now);
         let causes = later
             .iter()
             .copied()
@@ -360,7 +378,7 @@ impl Status {
             instances: workload
                 .instances
                 .values()
-                .filter(|it| !it.is_old_copy && (!brief.is_job || it.phase != Phase::Idle))
+                .filter(|it| !brief.is_job || it.phase != Phase::Idle)
                 .filter(|it| it.phase != Phase::Idle || !finished.contains_key(&it.id))
                 .flat_map(|it| tasks(workload, it, now))
                 .chain(finished.values().map(|it| finished_instance(it, now)))
@@ -577,7 +595,7 @@ impl DeploymentStatus {
             version: deployment.version.to_string(),
             names: deployment.actions().map(|it| it.name.to_string()).collect(),
             canaries: canaries.map(|it| it.name.to_string()).collect(),
-            services: services.map(|it| Status::brief(it, now)).collect(),
+            services: services.map(|it| Status::brief(it, state, now)).collect(),
             outcome: deployment.end.as_ref().map(|(_, outcome)| outcome.clone()),
         }
     }

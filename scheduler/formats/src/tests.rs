@@ -344,6 +344,7 @@ fn a_failing_service_says_when_it_is_tried_again() {
             delay,
             ..workload(SHORT)
         },
+        &Default::default(),
         Timestamp(1000),
     );
     assert_eq!(status.summary, "0/3, failing, next try in 8 s");

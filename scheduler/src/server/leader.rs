@@ -234,7 +234,10 @@ fn adds_data(request: &Request) -> bool {
     let is_removal = |change: &Change| {
         matches!(
             change,
-            Change::Remove(_) | Change::Retire(_) | Change::RemoveGroup(_)
+            Change::Remove(_)
+                | Change::Retire(_)
+                | Change::RemoveGroup(_)
+                | Change::DestroyVolumes(_)
         )
     };
     match request {

@@ -69,7 +69,10 @@ impl View {
         let state = self.snapshot.load();
         let workloads = || state.workloads.values();
         let waiting = workloads().filter_map(|it| it.waiting.as_ref());
-        let holders = workloads().flat_map(|it| it.data_holders());
+        let volumes = state
+            .volumes
+            .values()
+            .filter(|it| !it.name.is_placeholder());
         let members = state.networks.values().map(|it| it.list.members().count());
         let counts = [
             ("elected", usize::from(self.is_leading())),
@@ -87,7 +90,7 @@ impl View {
             ),
             ("tasks", workloads().map(|it| it.tasks().count()).sum()),
             ("tasks_waiting", waiting.map(|it| it.count as usize).sum()),
-            ("volumes", holders.map(|it| it.volumes.len()).sum::<usize>()),
+            ("volumes", volumes.flat_map(|it| it.kept()).count()),
             ("volumes_discarded", state.discarded_volumes.len()),
         ];
         counts

@@ -201,7 +201,7 @@ async fn find_stopped(
         ref several => {
             let ids: Vec<_> = several
                 .iter()
-                .map(|it| match it.sharers {
+                .map(|it| match it.consumers {
                     Some(_) => it.service.clone(),
                     None => format!("{} ({})", it.id, it.path),
                 })

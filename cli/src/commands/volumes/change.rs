@@ -116,7 +116,7 @@ pub(super) async fn destroy_by_scheduler(
     let is_sibling = |it: &&VolumeStatus| it.instance == volume.instance;
     let paths = Vec::from_iter(all.iter().filter(is_sibling).map(|it| it.path.clone()));
     let (paths, service, host) = (some_of(&paths), &volume.service, &volume.host);
-    let title = match volume.sharers {
+    let title = match volume.consumers {
         Some(_) if volume.is_old_copy => format!("the old copy of {service} on {host}"),
         Some(_) => format!("the volume {service} on {host}"),
         None => format!("'{paths}' of {service} on {host}"),
@@ -124,7 +124,7 @@ pub(super) async fn destroy_by_scheduler(
     if !is_confirmed {
         let kind = match typed == volume.id.as_str() {
             true => "its ID",
-            false if volume.sharers.is_some() => "its name",
+            false if volume.consumers.is_some() => "its name",
             false => "the instance's name",
         };
         confirm(&title, kind, typed)?;

@@ -53,8 +53,8 @@ pub(super) async fn list(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
             }
             listed.insert(id.to_owned());
             let known = of_services.get(id);
-            let shared = known.and_then(sharers);
-            // Each sharer has its own path.
+            let shared = known.and_then(consumers);
+            // Each consumer has its own path.
             let mount = mount.filter(|_| shared.is_none());
             let sharing = if volume.is_shared() && shared.is_none() {
                 " (shared)"
@@ -98,7 +98,7 @@ pub(super) async fn list(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
             size.unwrap_or_else(|| "-".to_owned()),
             "-".to_owned(),
             volume.path.clone(),
-            sharers(volume).unwrap_or_else(|| idle(volume)),
+            consumers(volume).unwrap_or_else(|| idle(volume)),
         ]);
     }
     rows.sort();
@@ -124,8 +124,8 @@ fn idle(volume: &VolumeStatus) -> String {
 }
 
 /// Describes the use of a group's volume.
-fn sharers(volume: &VolumeStatus) -> Option<String> {
-    Some(match volume.sharers.as_deref()? {
+fn consumers(volume: &VolumeStatus) -> Option<String> {
+    Some(match volume.consumers.as_deref()? {
         names if names.is_empty() || !volume.is_current => idle(volume),
         names if volume.is_in_use => some_of(names),
         names => format!("{} ({})", some_of(names), volume.state),

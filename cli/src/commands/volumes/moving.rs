@@ -124,7 +124,7 @@ impl Move {
         }
         let source = &volume.host;
         print_hint(&match mover.moving.get().map(Vec::as_slice) {
-            Some(several @ [_, _, ..]) if !mover.sharers().is_empty() => format!(
+            Some(several @ [_, _, ..]) if !mover.consumers().is_empty() => format!(
                 "Moved {instance} to {host}. The old copies stay on {source} until `mesos volumes destroy ID`:\n  {}\n",
                 several.join("\n  ")
             ),
@@ -164,15 +164,15 @@ impl Mover<'_> {
         self.moving
             .get_or_init(|| copies.keys().map(ToString::to_string).collect());
         // The volumes of a group are all on one disk.
-        let (is_one_disk, mut taken) = (!self.sharers().is_empty(), 0);
+        let (is_one_disk, mut taken) = (!self.consumers().is_empty(), 0);
         for (from, to) in &copies {
             let pair = self.check(from, to, taken).await?;
             taken += if is_one_disk { pair.contents.bytes } else { 0 };
             pairs.push(pair);
         }
-        match &self.sharers()[..] {
+        match &self.consumers()[..] {
             [] => note(&format!("Stopping {instance}")),
-            sharers => note(&format!("Stopping {}", some_of(sharers))),
+            consumers => note(&format!("Stopping {}", some_of(consumers))),
         }
         self.step(Method::POST, "/stop").await?;
         self.wait_for_stop().await?;
@@ -185,7 +185,7 @@ impl Mover<'_> {
     }
 
     /// Returns the services and jobs that share the volumes which move.
-    fn sharers(&self) -> Vec<String> {
+    fn consumers(&self) -> Vec<String> {
         let ids: BTreeSet<_> = self
             .moving
             .get()
@@ -197,7 +197,9 @@ impl Mover<'_> {
             .volumes
             .iter()
             .filter(|it| ids.contains(it.id.as_str()));
-        let names: BTreeSet<_> = moving.flat_map(|it| it.sharers.iter().flatten()).collect();
+        let names: BTreeSet<_> = moving
+            .flat_map(|it| it.consumers.iter().flatten())
+            .collect();
         names.into_iter().cloned().collect()
     }
 

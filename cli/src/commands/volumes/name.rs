@@ -107,17 +107,17 @@ pub(super) fn select<'a>(
     all: impl Iterator<Item = &'a VolumeStatus>,
     text: &str,
 ) -> Result<Vec<&'a VolumeStatus>, String> {
-    let is_named = |it: &&VolumeStatus| match it.sharers {
+    let is_named = |it: &&VolumeStatus| match it.consumers {
         _ if it.id.as_str() == text => true,
         Some(_) => it.service == text && it.is_current,
         None => it.instance_name() == text || (it.service == text && !it.is_old_copy),
     };
     let (found, mut others): (Vec<_>, Vec<_>) = all.partition(is_named);
     if found.is_empty() {
-        others.retain(|it| it.is_current && it.sharers.iter().flatten().any(|it| it == text));
+        others.retain(|it| it.is_current && it.consumers.iter().flatten().any(|it| it == text));
         return Ok(others);
     }
-    let describe = |it: &&VolumeStatus| match it.sharers {
+    let describe = |it: &&VolumeStatus| match it.consumers {
         Some(_) => format!("{} (on {})", it.id, it.host),
         None => format!("{} (on {})", it.instance_name(), it.host),
     };

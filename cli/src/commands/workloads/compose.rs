@@ -11,7 +11,6 @@ use std::{env, io};
 use clap::Args;
 use client::cluster::Cluster;
 use scheduler_compose::{Destination, Options, Project, Translation};
-use scheduler_core::Name;
 use scheduler_formats::service_file;
 use scheduler_formats::status::{Receipt, Status, VolumeStatus};
 use tokio::time::timeout;
@@ -158,11 +157,7 @@ impl<'a> Group<'a> {
         };
 
         let mut members = scheduler.get::<Vec<Status>>("workloads").await?;
-        let keeps_volume = |name: &str| {
-            name.parse::<Name>()
-                .is_ok_and(|it| it.kept_volume().is_some())
-        };
-        members.retain(|it| in_group(&it.name).is_some() && !keeps_volume(&it.name));
+        members.retain(|it| in_group(&it.name).is_some() && !it.is_volume);
         *services = members.iter().map(|it| it.name.clone()).collect();
         self.orphans = services.difference(&own).cloned().collect();
         let stopped = members.iter().filter(|it| it.is_stopped);
@@ -176,11 +171,11 @@ impl<'a> Group<'a> {
             scheduler.get::<Vec<VolumeStatus>>("volumes").await?,
             volumes.insert(BTreeSet::new()),
         );
-        for (name, sharers) in all
+        for (name, consumers) in all
             .into_iter()
-            .filter_map(|it| in_group(&it.service).zip(it.sharers))
+            .filter_map(|it| in_group(&it.service).zip(it.consumers))
         {
-            let holder = sharers.into_iter().find(|it| dropped.contains(it));
+            let holder = consumers.into_iter().find(|it| dropped.contains(it));
             held_volumes.extend(holder.map(|it| (name.clone(), it)));
             volumes.insert(name);
         }

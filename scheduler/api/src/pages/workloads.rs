@@ -86,9 +86,9 @@ pub(super) struct Row<'a> {
 
 /// Returns all jobs, or all services.
 pub(super) fn rows<'a>(visit: &'a Visit<'a>, are_jobs: bool) -> Vec<Row<'a>> {
-    let all = visit.call.state.listed();
+    let all = visit.call.state.workloads.values().map(|it| &**it);
     let row = |workload: &'a Workload| {
-        let status = Status::brief(workload, visit.call.now);
+        let status = Status::brief(workload, visit.call.state, visit.call.now);
         Row {
             visit,
             workload,

@@ -55,10 +55,8 @@ impl Rights {
                 found.try_for_each(|(workload, _)| self.change(&workload.name))
             }
             Request::DestroyVolume(id) | Request::MoveVolumes(id, _) => {
-                let mut owners = store.workloads.values().filter(|workload| {
-                    (workload.volume_holders()).any(|it| it.volumes.values().any(|own| own == id))
-                });
-                owners.try_for_each(|it| self.change(&it.name))
+                let found = store.copy(id.as_str());
+                found.map_or(Ok(()), |(volume, _)| self.change(volume.name.owner.name()))
             }
             Request::Trigger {
                 name,
@@ -137,7 +135,8 @@ impl Rights {
             | Change::Restart(name)
             | Change::Remove(name)
             | Change::Retire(name)
-            | Change::RemoveGroup(name) => self.change(name),
+            | Change::RemoveGroup(name)
+            | Change::DestroyVolumes(name) => self.change(name),
         }
     }
 

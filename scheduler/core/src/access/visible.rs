@@ -26,6 +26,10 @@ impl Rights {
             workloads: self.visible_entries(&state.workloads),
             groups: self.visible_entries(&state.groups),
             networks: self.visible_entries(&state.networks),
+            volumes: (state.volumes.iter())
+                .filter(|(name, _)| self.sees(name.owner.name()))
+                .map(|(name, it)| (name.clone(), Arc::clone(it)))
+                .collect(),
             secrets: self.visible_entries(&state.secrets),
             deployments: deployments.map(|it| (it.id.clone(), it)).collect(),
             past_deployments: past.filter_map(|it| self.visible_deployment(it)).collect(),

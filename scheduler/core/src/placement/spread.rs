@@ -120,9 +120,7 @@ impl<'a> Placing<'a> {
                     && StopReason::for_replacing(workload, instance, revision, must_leave_agent)
                         .is_none()
             } else {
-                instance.keeps_volumes()
-                    && !instance.is_abandoned
-                    && revision.spec.task.has_persistent_volumes()
+                instance.keeps_volumes() && revision.spec.task.has_persistent_volumes()
             };
             let load = loads.entry(instance.agent.id.clone()).or_default();
             if stays {

@@ -14,10 +14,10 @@ use model::{Resources, UNSIZED_VOLUME_LABEL};
 use runtime_core::Env;
 
 use super::disks::find_disk;
-use super::room::{Allotment, Room, of, scalars, take_up_to};
-use crate::spec::{self, DiskChoice, Task, Volume};
-use crate::state::{Disk, Shortage};
-use crate::{Name, VolumeId};
+use super::room::{Room, of, scalars, take_up_to};
+use crate::VolumeId;
+use crate::spec::{self, DiskChoice, Task, UNSIZED_MEGABYTES, Volume, VolumeSource};
+use crate::state::{Disk, Shortage, VolumeName};
 
 /// Key of the label on a reservation for a persistent volume. Its value is the volume's ID.
 const VOLUME_LABEL: &str = "mesos-scheduler-volume";
@@ -41,6 +41,7 @@ pub(crate) fn disk_of(volume: &v1::Resource) -> Option<Disk> {
         megabytes: volume.amount()?.to_f64() as u64,
         role: volume.reservation_role()?.as_str().to_owned(),
         folder: volume.volume_path(Path::new(""))?.display().to_string(),
+        is_unsized: volume.is_unsized_volume(),
     })
 }
 
@@ -144,32 +145,30 @@ impl Room {
         Some(created)
     }
 
-    /// Creates a copy of a group's volume, which later tasks on this offer can have. `task` is that of its keeper.
-    pub(crate) fn create_copy(
+    /// Creates a copy of a group's volume, which later tasks on this offer can have. Returns its ID and its disk.
+    pub(crate) fn create_shared(
         &mut self,
-        keeper: &Name,
-        task: &Task,
+        name: &VolumeName,
+        size: Option<u64>,
         env: &mut Env<'_>,
-    ) -> Result<Allotment, Shortage> {
-        let (volume, megabytes) = task.own_volumes().next().ok_or(Shortage::Volume)?;
-        let choice = task.disk_of(volume);
+    ) -> Result<(VolumeId, Option<Disk>), Shortage> {
+        let choice = &size.map_or_else(DiskChoice::without_size, |_| DiskChoice::default());
+        let megabytes = size.unwrap_or(UNSIZED_MEGABYTES);
+        let mount = &Volume {
+            path: name.path(),
+            read_only: false,
+            source: VolumeSource::Persistent { megabytes },
+        };
         let space = self.find_space(&self.free, choice, megabytes)?;
-        let id = VolumeId::from(format!("{}{}", keeper.copy_prefix(), env.uuid()));
+        let id = VolumeId::from(format!("{}{}", name.copy_prefix(), env.uuid()));
         let mut operations = Vec::new();
-        let created = self.create(space.clone(), (volume, choice), &id, true, &mut operations);
+        let created = self.create(space.clone(), (mount, choice), &id, true, &mut operations);
         let created = created.ok_or(Shortage::Disk)?;
         let resource = Resource::from_proto(&created).map_err(|_| Shortage::Disk)?;
         self.free.sub_one(&space);
         self.operations.extend(operations);
         self.volumes.insert(id.clone(), resource);
-        Ok(Allotment {
-            disks: disk_of(&created)
-                .map(|it| (id.clone(), it))
-                .into_iter()
-                .collect(),
-            volumes: [(volume.path.clone(), id)].into(),
-            ..Allotment::default()
-        })
+        Ok((id, disk_of(&created)))
     }
 
     /// Returns the resource by which a task gets an offered volume at `folder`, in that folder's mode.
@@ -253,6 +252,12 @@ impl Room {
             released += take_up_to(&mut reserved, name, Scalar::round(amount), |_| false);
         }
         self.operations.extend(unreserve(&released));
+    }
+
+    /// Returns all that is reserved with a volume, apart from its own disk space.
+    pub(crate) fn release_all(&mut self, id: &VolumeId) {
+        let reserved = self.reserved.remove(id).unwrap_or_default();
+        self.operations.extend(unreserve(&reserved));
     }
 
     /// Destroys a volume, and returns all that was reserved for it.

@@ -10,7 +10,7 @@ use crate::spec::{
     Checker, HealthCheck, HostPort, Job, Port, PortRef, Probe, Spec, Task, Unreachable, Volume,
     VolumeSource,
 };
-use crate::state::{Delay, Health, Move, MoveStage, Rebalance, Restored, VolumeCopy, VolumeMove};
+use crate::state::{Delay, Health, Move, Rebalance, Restored};
 
 const CASES: &str = "
 # Scaling
@@ -270,8 +270,7 @@ impl Case {
                 "failing" => failures = 1,
                 "dead" => failures = 3,
                 "run" => it.run = Some(number.into()),
-                "copying" => it.volume_move = Some(copying_to_z().into()),
-                "unconfirmed" | "draining" | "misfit" | "unsure" | "volume-missing"
+                "unconfirmed" | "draining" | "misfit" | "unsure" | "volume-missing" | "copying"
                 | "rebalanced" => {}
                 _ => panic!("'{word}' does not describe an instance"),
             }
@@ -310,12 +309,13 @@ impl Case {
             unconfirmed: with("unconfirmed").collect(),
             successors: misfits.chain(unsure).collect(),
             volume_obstacles: missing.collect(),
-            site: Site {
-                holder: self.has("site").then_some(&holder),
+            moving: with("copying").map(|id| (id, "z")).collect(),
+            pinning: Pinning {
+                agent: self.has("site").then_some(&holder.agent),
                 hold: self
                     .has("site-moves")
                     .then(|| Obstacle::VolumesMoving("z".to_owned())),
-                ..Site::default()
+                ..Pinning::default()
             },
             unknown: Unknown {
                 restored: self.has("unknown-task").then_some(&restored),
@@ -338,21 +338,6 @@ impl Case {
 
     fn has(&self, word: &str) -> bool {
         parse(self.words).any(|it| it.0 == word)
-    }
-}
-
-fn copying_to_z() -> VolumeMove {
-    VolumeMove {
-        id: "1".into(),
-        to: "z".into(),
-        since: NOW,
-        stage: MoveStage::Copying,
-        copy: Some(VolumeCopy {
-            agent: Arc::default(),
-            volumes: BTreeMap::new(),
-            disks: BTreeMap::new(),
-            reserved: None,
-        }),
     }
 }
 

@@ -9,8 +9,8 @@ mod backoff;
 mod canary;
 #[cfg(test)]
 mod cases;
-mod group_volumes;
 mod members;
+mod pinning;
 mod routes;
 pub mod runs;
 mod service;
@@ -22,14 +22,13 @@ mod unknown;
 pub(crate) use backends::{NetworkFacts, RouterFacts};
 pub(crate) use backoff::STABLE_UPTIME;
 pub use backoff::delay_after_end;
-pub(crate) use group_volumes::{Site, apart};
 pub(crate) use members::health_verdicts;
+pub(crate) use pinning::{Pinning, apart};
 pub(crate) use routes::PortFacts;
 pub(crate) use stop_reason::StopReason;
 pub(crate) use unknown::Unknown;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -59,7 +58,9 @@ pub(crate) struct Situation<'a> {
     pub(crate) successors: BTreeMap<&'a InstanceId, Successor>,
     /// The idle instances that can't be launched on their volumes, with the reasons.
     pub(crate) volume_obstacles: BTreeMap<&'a InstanceId, Obstacle>,
-    pub(crate) site: Site<'a>,
+    /// The destination's host for each instance whose volumes are being copied.
+    pub(crate) moving: BTreeMap<&'a InstanceId, &'a str>,
+    pub(crate) pinning: Pinning<'a>,
     pub(crate) unknown: Unknown<'a>,
     pub(crate) ports: PortFacts<'a>,
     /// The private network of its group, if it is a member.
@@ -162,8 +163,8 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
     let mut own = plan_instances(workload, situation, &mut routes);
     stop_slow_launches(workload, situation, &mut own);
     own.is_delayed = (workload.delay).is_some_and(|it| !own.has_come(it.until, situation.now));
-    let at_site = situation.site.admit(workload, &mut own);
-    let moving = withhold_moving(workload, &mut own.launch);
+    let at_group = situation.pinning.admit(workload, &mut own);
+    let moving = withhold_moving(situation, &mut own.launch);
     let (launch, unknown) = situation.unknown.admit(workload, own.launch);
     let obstacle = |it: &Instance| situation.volume_obstacles.get(&it.id).cloned();
     let at_volumes = on_volumes(workload, &launch).find_map(obstacle);
@@ -173,7 +174,7 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
     let is_unserved = at_proxies.is_some();
     let in_cluster = unknown
         .or(moving)
-        .or(at_site)
+        .or(at_group)
         .or(at_volumes)
         .or(at_proxies)
         .or(own.obstacle);
@@ -191,8 +192,6 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
         || situation.unknown.has_tasks_of(workload)
         // An instance that stops on its volumes claims what its successor needs.
         || workload.tasks().any(|it| it.keeps_volumes() && it.run.is_none() && it.config != workload.serving().config)
-        // A copy of a group's volume is discarded when its last task has ended.
-        || (workload.is_keeper() && workload.instances.values().any(|it| it.goal == Goal::Wipe))
         || routes.contested.is_some()
         || (workload.canary().is_some() && !routes.is_empty())
         || (in_cluster.as_ref()).is_some_and(|it| *it != Obstacle::Promotion);
@@ -246,17 +245,14 @@ fn stop_slow_launches(workload: &Workload, situation: &Situation<'_>, plan: &mut
 }
 
 /// Removes the launches of the instances whose volumes are being copied. Returns the reason if there were any.
-fn withhold_moving(workload: &Workload, launches: &mut Vec<Launch>) -> Option<Obstacle> {
-    let destination = |launch: &Launch| {
-        let mut instance = on_volumes(workload, slice::from_ref(launch));
-        let copy = instance
-            .find(|it| it.is_being_copied())?
-            .unfinished_copy()?;
-        Some(copy.agent.host.clone())
+fn withhold_moving(situation: &Situation<'_>, launches: &mut Vec<Launch>) -> Option<Obstacle> {
+    let destination = |launch: &Launch| match launch {
+        Launch::Again(id) => situation.moving.get(id),
+        Launch::New | Launch::Run(_) => None,
     };
     let host = launches.iter().find_map(destination)?;
     launches.retain(|it| destination(it).is_none());
-    Some(Obstacle::VolumesMoving(host))
+    Some(Obstacle::VolumesMoving((*host).to_owned()))
 }
 
 /// Iterates over the instances that wait to be launched on their volumes.

@@ -118,7 +118,7 @@ impl Plan {
     /// Returns the instance whose volumes a job's attempts get. Abandoned volumes that have returned are spares, and
     /// are used only if the job has no others.
     fn choose_volumes<'a>(&mut self, job: &'a Workload) -> Option<&'a Instance> {
-        let holders: Vec<_> = job.volume_holders().filter(|it| !it.is_abandoned).collect();
+        let holders: Vec<_> = job.volume_holders().collect();
         let mut spares = job.spares.clone();
         spares.retain(|id| holders.iter().any(|it| it.id == *id));
         spares.truncate(holders.len().saturating_sub(1));

@@ -227,10 +227,14 @@ impl<'a> Planner<'a, '_> {
     /// one until more instances are wanted, so that the same data is served.
     fn choose_placed(&mut self) -> Vec<Member<'a>> {
         let workload = self.workload;
-        let holds = |instance: &Instance| instance.keeps_volumes() && !instance.is_abandoned;
         let mut spares = workload.spares.clone();
-        spares.retain(|id| workload.instances.get(id).is_some_and(|it| holds(it)));
-        let holders = Vec::from_iter(workload.volume_holders().filter(|it| holds(it)));
+        spares.retain(|id| {
+            workload
+                .instances
+                .get(id)
+                .is_some_and(|it| it.keeps_volumes())
+        });
+        let holders = workload.volume_holders().collect::<Vec<_>>();
         spares.truncate(holders.len().saturating_sub(self.wanted));
         let resting = BTreeSet::from_iter(spares.iter().cloned());
         let placed = holders.into_iter().filter(|it| !resting.contains(&it.id));
@@ -484,11 +488,11 @@ impl<'a> Planner<'a, '_> {
         let proven = good.filter_map(|it| self.workload.proven_at(it.instance));
         // A wait for a proxy, a router or a move is no failure of this version.
         let is_held = self.held_by.is_some()
-            || self
-                .workload
-                .volume_holders()
-                .chain(self.situation.site.holder)
-                .any(Instance::is_being_copied);
+            || !self.situation.moving.is_empty()
+            || matches!(
+                self.situation.pinning.hold,
+                Some(Obstacle::VolumesMoving(_))
+            );
         let advanced = (proven.chain(self.routes.recovered())).fold(started, Timestamp::max);
         match rollout.progress_timeout.filter(|_| !is_held) {
             Some(timeout) if self.plan.has_timed_out(advanced, timeout, self.situation) => {

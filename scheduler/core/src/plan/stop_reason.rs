@@ -23,7 +23,7 @@ pub(crate) enum StopReason {
     VolumesMove,
     #[error("its volumes move to another agent, where its run will resume")]
     RunMoves,
-    #[error("another copy of its group's volume was adopted")]
+    #[error("its volume has another copy now")]
     Displaced,
     #[error("the health check has failed: {0}")]
     Unhealthy(String),

@@ -50,9 +50,9 @@ pub(crate) enum Changed {
     Failures,
     DrainBegan(AgentId),
     DrainEnded(AgentId),
-    /// A discarded volume has to be found in an offer, or a move needs room.
+    /// A discarded copy has to be found in an offer, or a move needs room.
     VolumesNeedOffers,
-    /// A keeper or a sharer of this group's volumes.
+    /// A volume of this group, or one of its consumers.
     GroupVolumes(Name),
     /// The proxies or their lists.
     Proxies,

@@ -3,7 +3,7 @@
 use super::handle::{
     Deployer, Launcher, NetworkHandler, VolumeHandler, VolumeMover, adoption, claims, drains,
     migrations, offers, probes, rebalancing, reconciliation, reports, restore, rollouts, runs,
-    secrets, stops, subscription, updates,
+    secrets, stops, subscription, updates, volume_requests,
 };
 use super::parts::DrainCause;
 use super::update::Update;
@@ -56,7 +56,7 @@ impl Scheduler {
                 let mut update = Update::parse(&status);
                 reports::note_marker(session, &update, turn);
                 updates::received(store, session, &mut self.failures, &mut update, turn);
-                updates::note_lost_agent(store, agents, &mut self.volumes, &update, turn.now);
+                updates::note_lost_agent(agents, &update);
                 if update.uuid.is_some() {
                     turn.effects.push(Effect::Acknowledge(status));
                 }
@@ -119,7 +119,7 @@ impl Scheduler {
                 stops::unblock(store, agents, &self.launch_queue, &name, turn)?
             }
             Request::Rebalance(name) => rebalancing::begin(store, agents, &name, turn.now)?,
-            Request::DestroyVolume(id) => stops::destroy_volume(store, &id, turn)?,
+            Request::DestroyVolume(id) => volume_requests::destroy(store, &id, turn)?,
             Request::MoveVolumes(id, step) => self.volume_mover().step(&id, step, turn)?,
             Request::Trigger {
                 name,
@@ -142,8 +142,7 @@ impl Scheduler {
         self.volume_mover().agents_listed(turn.now);
         self.network_handler().agents_listed(turn.now);
         let (store, agents) = (&mut self.store, &self.agents);
-        migrations::add_disks(store, agents, &self.volumes);
-        reconciliation::ask_about_missing_agents(store, agents, &self.launch_queue, turn);
+        migrations::add_disks(store, agents);
         restore::note_absent_agents(store, &mut self.session, agents, turn);
         restore::note_unknown_volumes(store, agents, turn.now);
         rebalancing::check(store, &self.settings, agents);
@@ -157,7 +156,7 @@ impl Scheduler {
             Timer::Plan(name) => self.plan_queue.add([&name]),
             Timer::Probe(check) => probes::send(&self.store, &self.session, check, turn),
             Timer::EndDrain(agent, cause) => self.agents.end_drain(&agent, cause),
-            Timer::EndMove(name, id) => self.volume_mover().expire(&name, &id, turn.now),
+            Timer::EndMove(id) => self.volume_mover().expire(&id, turn.now),
             Timer::Revive(_) => self.launch_queue.revive(),
             Timer::ReconcileAll => {
                 self.failures.expire(turn.now);

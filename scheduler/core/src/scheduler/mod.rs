@@ -69,12 +69,9 @@ impl Scheduler {
             for instance in workload.tasks().filter(|it| it.started.is_some()) {
                 handle::probes::start(&mut timers, instance, now);
             }
-            for moving in workload
-                .volume_holders()
-                .filter(|it| it.volume_move.is_some())
-            {
-                handle::volume_moves::renew_lease(&mut timers, &workload.name, &moving.id, now);
-            }
+        }
+        for moving in state.volumes.values().filter_map(|it| it.moving.as_ref()) {
+            handle::volume_moves::renew_lease(&mut timers, &moving.id, now);
         }
         let (mut store, mut ports) = (Store::new(state, now), Ports::new());
         let agents = Agents::new(handle::migrations::lacks_agent_ports(&store));

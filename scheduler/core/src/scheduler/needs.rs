@@ -16,8 +16,8 @@ impl Needs<'_> {
     /// Returns whether to poll the master for its agents and quotas.
     pub(super) fn agent_list(&self, plans: &PlanQueue) -> bool {
         let is_useful = self.agents.has_drains()
-            || !self.volumes.without_disks().is_empty()
-            || !self.volumes.preparing().is_empty();
+            || !self.store.volumes_without_disks().is_empty()
+            || self.store.awaits_destination();
         plans.watches_cluster()
             || self.store.restored.is_some()
             || self.watches_agents()
@@ -28,7 +28,9 @@ impl Needs<'_> {
     /// Returns whether offers are needed for other things than launches: for volumes, or in place of the list of agents.
     pub(super) fn all_offers(&self) -> bool {
         let lacks_list = self.agents.list_state() == ListState::Refused;
-        self.volumes.need_offers() || (lacks_list && self.watches_agents())
+        self.volumes.need_offers()
+            || self.store.awaits_destination()
+            || (lacks_list && self.watches_agents())
     }
 
     /// Returns the roles without waiting launches, if there are several roles.

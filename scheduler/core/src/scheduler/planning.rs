@@ -31,7 +31,7 @@ impl Scheduler {
             let subnet = self.settings.config().network_subnet;
             self.routers.send(framework, subnet, turn);
         }
-        let of_moves = claims::for_moves(&self.store, &self.volumes, &self.settings);
+        let of_moves = claims::for_moves(&self.store, &self.settings);
         self.claims.set_moves(of_moves);
         turn.effects
             .extend(self.claims.take_unsent().map(Effect::Claim));
@@ -57,6 +57,7 @@ impl Scheduler {
     pub(super) fn plan_changed(&mut self, turn: &mut Turn<'_, '_>) {
         let mut touched = BTreeSet::new();
         loop {
+            volumes::discard_unused(&mut self.store, &mut self.volumes, turn.now);
             self.propagate_changes();
             let due = self.plan_queue.take_due();
             // A network's list follows the settled plans of all its members.
@@ -107,7 +108,7 @@ impl Scheduler {
         let (store, session) = (&mut self.store, &self.session);
         // These steps change the workload, and so come before its plan, which only reads it.
         runs::advance(store, name, turn);
-        volumes::discard_wiped(store, &mut self.volumes, name, turn.now);
+        volumes::discard_wiped(store, name, turn.now);
         let wait = rollouts::start_unless_waiting(store, name, turn.now);
         rebalancing::advance(store, &self.settings, &self.agents, name, turn.now);
         used_ports::assign(store, &self.ports, name);
@@ -115,7 +116,12 @@ impl Scheduler {
             return;
         };
 
-        let fit = Fit::new(workload, self.settings.role_of(store, name), &self.agents);
+        let fit = Fit::new(
+            workload,
+            self.settings.role_of(store, name),
+            store,
+            &self.agents,
+        );
         let facts = situation::gather(
             &fit,
             store,

@@ -13,7 +13,7 @@ use super::parts::DrainCause;
 use super::{CheckId, ClockStep, Effect, TaskRef};
 use crate::event::Event;
 use crate::state::Instance;
-use crate::{InstanceId, Name, Timestamp};
+use crate::{MoveId, Name, Timestamp};
 
 /// The environment and the output of one input. It gives no access to the state.
 pub(crate) struct Turn<'a, 'e> {
@@ -30,8 +30,8 @@ pub(crate) enum Timer {
     Plan(Name),
     Probe(CheckId),
     EndDrain(AgentId, DrainCause),
-    /// Ends the lease of an instance's move.
-    EndMove(Name, InstanceId),
+    /// Ends the lease of a move.
+    EndMove(MoveId),
     /// Revives offers. Several of these may be set, so each has its time as its key.
     Revive(Timestamp),
     /// Asks for the status of all tasks, in case an update was lost.

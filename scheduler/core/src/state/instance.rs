@@ -7,7 +7,7 @@ use messages::v1::TaskState;
 use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 
-use super::{ImageDeclarations, NetworkSupport, VolumeMove};
+use super::{ImageDeclarations, NetworkSupport, Revision};
 use crate::spec::Resources;
 use crate::{InstanceId, Timestamp, Version, VolumeId};
 
@@ -20,8 +20,7 @@ pub struct Instance {
     pub id: InstanceId,
     /// The ID of its latest task: `shop_web.instance-UUID._app.1`, or `ct:DUE:ATTEMPT:NAME:N`.
     pub task_id: TaskId,
-    /// Number of tasks that it has had. A copy of a group's volume counts those that may have started on it, until one
-    /// is known to have.
+    /// Number of tasks that it has had.
     pub launches: u32,
     /// The version that its task runs.
     pub version: Version,
@@ -36,27 +35,15 @@ pub struct Instance {
     /// The paths and ports that its image declares, once its task runs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image: Option<Arc<ImageDeclarations>>,
-    /// The persistence ID of each persistent volume, by its path.
+    /// The copy of each of its own volumes, by the volume's path. Without a task, these are the current copies.
     pub volumes: BTreeMap<String, VolumeId>,
-    /// The persistence IDs of its group's volumes that its latest task has.
+    /// The copies of its group's volumes that its latest task has.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub group_volumes: BTreeSet<VolumeId>,
-    /// The disk of each persistent volume, by its ID. Earlier releases did not store them.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub disks: BTreeMap<VolumeId, Disk>,
     /// The resources that are reserved for it beside its volumes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reserved: Option<Resources>,
-    /// Whether its agent was given up. Another instance takes its place, and its volumes stay listed.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub is_abandoned: bool,
-    /// Whether it only keeps the volumes from which another instance has moved. It is then abandoned for good.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub is_old_copy: bool,
-    /// The move of its volumes to another agent, until that is finished or cancelled.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub volume_move: Option<Box<VolumeMove>>,
-    /// Whether one of its tasks is known to have started, and so may have written to the volumes.
+    /// Whether one of its tasks is known to have started.
     pub has_data: bool,
     /// Whether a job's attempt on existing volumes has shown no sign of its start. `has_data` can't tell that.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -85,17 +72,6 @@ pub struct Instance {
     /// ended, it names the container that caused the end.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub containers: Vec<ContainerTask>,
-}
-
-/// The disk space of a persistent volume.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Disk {
-    /// The volume's size.
-    pub megabytes: u64,
-    /// The role for which it is reserved.
-    pub role: String,
-    /// The volume's folder on the agent. A relative one is in the agent's `--work_dir`.
-    pub folder: String,
 }
 
 /// The task of a pod's container.
@@ -202,6 +178,32 @@ pub struct Health {
 }
 
 impl Instance {
+    /// Returns an instance without a task, for volumes that have data.
+    pub(crate) fn idle(
+        id: &InstanceId,
+        revision: &Revision,
+        launches: u32,
+        now: Timestamp,
+    ) -> Self {
+        Self {
+            id: id.clone(),
+            task_id: format!("{id}._app.{launches}").into(),
+            launches,
+            version: revision.version,
+            config: revision.config,
+            has_data: true,
+            created: now,
+            staged: now,
+            phase: Phase::Idle,
+            ..Self::default()
+        }
+    }
+
+    /// Iterates over the copies that its latest task has.
+    pub(crate) fn copies(&self) -> impl Iterator<Item = &VolumeId> {
+        self.volumes.values().chain(&self.group_volumes)
+    }
+
     /// Iterates over the IDs of its latest tasks: one, or one for each container of a pod.
     pub fn task_ids(&self) -> impl Iterator<Item = &TaskId> {
         let single = self.containers.is_empty().then_some(&self.task_id);

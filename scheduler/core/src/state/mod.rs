@@ -6,7 +6,6 @@ mod balance;
 mod deployment;
 mod finished;
 mod gates;
-mod group_volumes;
 mod image;
 mod instance;
 mod network;
@@ -14,6 +13,8 @@ mod restored;
 mod runs;
 mod uptime;
 mod versions;
+mod volume;
+mod volume_consumers;
 mod volume_move;
 mod workload;
 
@@ -31,21 +32,23 @@ pub use balance::{Move, Rebalance};
 pub use deployment::{Action, ActionKind, Deployment, Outcome};
 pub use finished::FinishedInstance;
 pub use gates::Gates;
-pub(crate) use group_volumes::connected_parts;
 pub use image::{ExposedPort, ImageDeclarations};
-pub use instance::{Agent, ContainerTask, Disk, Goal, Health, Instance, Phase};
+pub use instance::{Agent, ContainerTask, Goal, Health, Instance, Phase};
 pub(crate) use network::Contents;
 pub use network::{GroupNetwork, NetworkFault, NetworkSupport};
 pub use restored::{Restored, UnknownVolume};
 pub(crate) use restored::{instance_of, instance_prefix, job_and_run_of};
 pub use runs::{FinishedRun, Run, RunResult, Runs};
 pub use uptime::Uptime;
-pub use volume_move::{MoveStage, VolumeCopy, VolumeMove};
+pub use volume::{CopyState, Disk, Owner, Successor, Volume, VolumeCopy, VolumeName};
+pub(crate) use volume_consumers::connected_parts;
+pub use volume_move::{MoveStage, VolumeMove};
 pub use workload::{
     Counts, Delay, Failure, Obstacle, Revision, Shortage, Stage, Waiting, Workload,
 };
 
 pub use crate::DeploymentId;
+use crate::records::Migration;
 use crate::{Name, Timestamp, Version, VolumeId};
 
 /// Everything that the scheduler knows.
@@ -59,7 +62,7 @@ pub struct State {
     pub launched: Timestamp,
     /// The time that counts for timeouts.
     pub uptime: Uptime,
-    /// Services and jobs, also removed ones that still have tasks or volumes, and the keepers of groups' volumes. See [`Self::workload`].
+    /// Services and jobs, also removed ones that still have tasks or volumes. See [`Self::workload`].
     pub workloads: OrdMap<Name, Arc<Workload>>,
     /// The groups that were created explicitly. Others exist only as prefixes of names.
     pub groups: OrdMap<Name, Group>,
@@ -71,13 +74,17 @@ pub struct State {
     pub past_deployments: Vector<Arc<Deployment>>,
     /// The secrets. Only this crate can read their values.
     pub secrets: OrdMap<Name, Secret>,
-    /// The persistent volumes that are yet to be destroyed, by their IDs.
+    /// The persistent volumes of instances and groups.
+    pub volumes: OrdMap<VolumeName, Arc<Volume>>,
+    /// The copies that are yet to be destroyed, by their IDs.
     pub discarded_volumes: OrdMap<VolumeId, DiscardedVolume>,
     /// Set by a restore, until no task or volume from after the export is left or expected.
     pub restored: Option<Arc<Restored>>,
+    /// The writes that bring the records from which it was read to the present format. They go with its first change.
+    pub migration: Migration,
 }
 
-/// A persistent volume whose instance was wiped. No other volume is ever destroyed.
+/// A copy that no volume has any more. No other copy is ever destroyed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiscardedVolume {
     /// The host that has it.
@@ -140,23 +147,6 @@ impl State {
     /// Iterates over the jobs that were not removed.
     pub fn jobs(&self) -> impl Iterator<Item = &Workload> {
         self.present().filter(|it| it.spec().job().is_some())
-    }
-
-    /// Returns a role other than `role` for which a volume is reserved, and the volume's service.
-    pub fn other_role(&self, role: &str) -> Option<(&str, &Name)> {
-        self.workloads.iter().find_map(|(name, workload)| {
-            let mut disks = workload.volume_holders().flat_map(|it| it.disks.values());
-            Some((disks.find(|disk| disk.role != role)?.role.as_str(), name))
-        })
-    }
-
-    /// Returns the instance that keeps a volume, with its workload.
-    pub fn holder_of(&self, id: &VolumeId) -> Option<(&Arc<Workload>, &Instance)> {
-        self.workloads.values().find_map(|workload| {
-            let mut holders = workload.volume_holders();
-            let instance = holders.find(|it| it.volumes.values().any(|own| own == id))?;
-            Some((workload, instance))
-        })
     }
 
     /// Returns a deployment that is in progress or has ended lately.

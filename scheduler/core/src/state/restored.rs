@@ -6,7 +6,7 @@ use model::resources::Resource;
 use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 
-use super::State;
+use super::{State, VolumeName};
 use crate::{InstanceId, Name, Timestamp, VolumeId};
 
 /// Length of a UUID as text.
@@ -30,9 +30,9 @@ pub struct Restored {
     pub given_up: BTreeSet<TaskId>,
     /// The services that may start instances beside unknown tasks and volumes.
     pub abandoned: BTreeSet<Name>,
-    /// The instances that hold the copies of groups' volumes which were adopted since the restore.
+    /// The copies of groups' volumes that were adopted since the restore.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    pub adopted_copies: BTreeSet<InstanceId>,
+    pub adopted_copies: BTreeSet<VolumeId>,
 }
 
 /// A persistent volume that no instance has.
@@ -57,9 +57,9 @@ impl Restored {
         self.absent.iter().flat_map(BTreeMap::values)
     }
 
-    /// Returns an unknown volume whose ID says that it is a copy of a keeper's volume.
-    pub(crate) fn copy_for(&self, keeper: &Name) -> Option<&VolumeId> {
-        let prefix = keeper.copy_prefix();
+    /// Returns an unknown volume whose ID says that it is a copy of a group's volume.
+    pub(crate) fn copy_for(&self, volume: &VolumeName) -> Option<&VolumeId> {
+        let prefix = volume.copy_prefix();
         let (id, _) = self
             .volumes
             .range(VolumeId::from(prefix.as_str())..)
@@ -98,15 +98,6 @@ impl State {
     pub(crate) fn restored_for(&self, name: &Name) -> Option<&Restored> {
         let restored = self.restored.as_deref();
         restored.filter(|it| !it.abandoned.contains(name))
-    }
-
-    /// Returns the IDs of the volumes that instances have, or that are to be destroyed.
-    pub fn known_volumes(&self) -> BTreeSet<&VolumeId> {
-        let instances = || self.workloads.values().flat_map(|it| it.instances.values());
-        let used = instances().flat_map(|it| it.volumes.values());
-        let copies = instances().filter_map(|it| it.unfinished_copy());
-        let used = used.chain(copies.flat_map(|it| it.volumes.values()));
-        used.chain(self.discarded_volumes.keys()).collect()
     }
 }
 

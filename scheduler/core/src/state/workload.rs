@@ -422,26 +422,12 @@ impl Workload {
         all.filter(|instance| instance.keeps_volumes())
     }
 
-    pub(crate) fn has_volumes(&self) -> bool {
-        self.volume_holders().next().is_some()
-    }
-
-    /// Returns whether an instance with volumes runs, or is meant to.
-    pub fn uses_volumes_of(&self, instance: &Instance) -> bool {
-        let is_wanted = !self.is_removed
+    /// Returns whether an instance with volumes is meant to run, now or for a job's due run.
+    pub(crate) fn wants(&self, instance: &Instance) -> bool {
+        !self.is_removed
             && self.spec().task.has_persistent_volumes()
             && (self.spec().job().is_none() || !self.runs.active.is_empty())
-            && !instance.is_abandoned
-            && !self.spares.contains(&instance.id);
-        is_wanted || !matches!(instance.phase, Phase::Idle | Phase::Unreachable)
-    }
-
-    /// Returns the size in MB of an instance's volume at `path`.
-    pub fn volume_size(&self, instance: &Instance, path: &str) -> Option<u64> {
-        let disk = instance.disks.get(instance.volumes.get(path)?);
-        let mut defined = self.spec_of(instance).task.persistent_volumes();
-        disk.map(|disk| disk.megabytes)
-            .or_else(|| Some(defined.find(|(volume, _)| volume.path == path)?.1))
+            && !self.spares.contains(&instance.id)
     }
 
     /// Returns whether an instance must have ended for certain before another takes its place.

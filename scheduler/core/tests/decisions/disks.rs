@@ -79,8 +79,8 @@ fn a_volume_is_on_the_chosen_disk_and_gives_it_back() {
         cluster.deploy(put("db", spec.clone()));
         cluster.deploy(put("db", spec));
         cluster.deploy(Change::Restart(name("db")));
-        let instance = cluster.workload("db").tasks().next().unwrap();
-        let disk = instance.disks.values().next().unwrap();
+        let volume = cluster.scheduler.state().volumes.values().next().unwrap();
+        let disk = volume.current().unwrap().disk.as_ref().unwrap();
         assert!(
             disk.folder.starts_with(folder) && disk.megabytes == megabytes,
             "{disk:?}"

@@ -1,4 +1,4 @@
-//! Moves of a group's volumes, with all their sharers.
+//! Moves of a group's volumes, with all their consumers.
 
 use scheduler_core::request::{Adoption, Answer, Change, MoveStep, Request};
 use scheduler_core::spec::Job;
@@ -6,25 +6,25 @@ use scheduler_core::state::Obstacle;
 use scheduler_core::{MoveId, VolumeId};
 
 use crate::cluster::{Cluster, job, name, put};
-use crate::group_volumes::{copies, copy, deploy_all, id_of, mounted, on, sharer, trigger, with};
+use crate::group_volumes::{consumer, copies, copy, deploy_all, id_of, mounted, on, trigger, with};
 use crate::jobs::results;
 use crate::restored::adopt_tasks;
 use crate::rollouts::with_and_without_failovers;
 use crate::seeds::restore;
-use crate::volumes::database;
+use crate::volumes::{database, volume_with};
 
-/// Deploys connected sharers of the volumes `a` and `b` on `a0`, and one of `c` that has nothing to do with them.
+/// Deploys connected consumers of the volumes `a` and `b` on `a0`, and one of `c` that has nothing to do with them.
 fn deploy_shop(cluster: &mut Cluster) {
     deploy_all(
         cluster,
         vec![
-            on("a0", sharer("x", 2, &["a"])),
-            on("a0", sharer("other", 1, &["c"])),
+            on("a0", consumer("x", 2, &["a"])),
+            on("a0", consumer("other", 1, &["c"])),
         ],
     );
     let dump = put("shop/dump", with(job("work", Job::default()), &["b"]));
     let db = put("shop/db", with(database("db", 1), &["a", "b"]));
-    deploy_all(cluster, vec![sharer("x", 2, &["a"]), db, dump]);
+    deploy_all(cluster, vec![consumer("x", 2, &["a"]), db, dump]);
     trigger(cluster, "shop/dump");
 }
 
@@ -41,7 +41,8 @@ impl Mover {
             ))
             .unwrap();
         cluster.pass(3);
-        Self(volume, copy(cluster, "a").volume_move.unwrap().id)
+        let id = volume_with(cluster, &volume).moving.unwrap().id;
+        Self(volume, id)
     }
 
     fn step(&self, cluster: &mut Cluster, step: fn(MoveId) -> MoveStep) -> Answer {
@@ -52,15 +53,15 @@ impl Mover {
 }
 
 #[test]
-fn all_connected_volumes_and_sharers_move_together() {
+fn all_connected_volumes_and_consumers_move_together() {
     with_and_without_failovers(2, |cluster| {
         deploy_shop(cluster);
         let (before, mover) = (mounted(cluster), Mover::begin(cluster));
         assert_eq!((cluster.running.len(), copies(cluster)), (4, 5));
         mover.step(cluster, MoveStep::Stop).unwrap();
-        // Neither a run nor a new sharer gets a volume that is being copied.
+        // Neither a run nor a new consumer gets a volume that is being copied.
         trigger(cluster, "shop/dump");
-        cluster.start(sharer("late", 1, &["b"]));
+        cluster.start(consumer("late", 1, &["b"]));
         cluster.pass(5);
         assert_eq!(cluster.agents(), ["a0"]);
         assert_eq!(
@@ -122,11 +123,11 @@ fn a_move_that_is_cancelled_interrupted_or_incomplete_leaves_all_where_they_were
 }
 
 #[test]
-fn one_sharer_that_cannot_run_on_the_destination_stops_the_move() {
+fn one_consumer_that_cannot_run_on_the_destination_stops_the_move() {
     with_and_without_failovers(2, |cluster| {
         deploy_all(
             cluster,
-            vec![sharer("x", 1, &["a"]), on("a0", sharer("y", 1, &["a"]))],
+            vec![consumer("x", 1, &["a"]), on("a0", consumer("y", 1, &["a"]))],
         );
         let (running, mover) = (cluster.running.clone(), Mover::begin(cluster));
         let reason = mover.step(cluster, MoveStep::Stop).unwrap_err().to_string();
@@ -139,14 +140,14 @@ fn one_sharer_that_cannot_run_on_the_destination_stops_the_move() {
 #[test]
 fn a_state_from_before_a_move_starts_nothing_on_the_old_copy() {
     let cluster = &mut Cluster::new(2);
-    deploy_all(cluster, vec![on("a0", sharer("x", 1, &["a"]))]);
+    deploy_all(cluster, vec![on("a0", consumer("x", 1, &["a"]))]);
     cluster.deploy(Change::Remove(name("shop/x")));
     let (export, mover) = (cluster.records.clone(), Mover::begin(cluster));
     mover.step(cluster, MoveStep::Stop).unwrap();
     mover.step(cluster, MoveStep::Finish).unwrap();
     let new = id_of(cluster, "a");
     restore(cluster, export);
-    cluster.start(sharer("x", 1, &["a"]));
+    cluster.start(consumer("x", 1, &["a"]));
     cluster.pass(60);
     assert_eq!(
         cluster.workload("shop/x").obstacle,
@@ -165,9 +166,9 @@ fn a_state_from_before_a_move_starts_nothing_on_the_old_copy() {
 #[test]
 fn an_unknown_old_copy_does_not_hold_up_a_service_whose_tasks_were_adopted() {
     let cluster = &mut Cluster::new(2);
-    deploy_all(cluster, vec![sharer("x", 0, &["a"])]);
+    deploy_all(cluster, vec![consumer("x", 0, &["a"])]);
     let export = cluster.records.clone();
-    deploy_all(cluster, vec![on("a0", sharer("first", 1, &["a"]))]);
+    deploy_all(cluster, vec![on("a0", consumer("first", 1, &["a"]))]);
     cluster.deploy(Change::Remove(name("shop/first")));
     cluster.deploy(Change::Scale(name("shop/x"), 1));
     let mover = Mover::begin(cluster);

@@ -7,7 +7,7 @@ use model::Resources;
 use scheduler_core::VolumeId;
 use scheduler_core::request::{Adoption, AfterKill, Change, Refusal, Request};
 use scheduler_core::spec::{Constraint, DiskChoice, Job, Operator, Spec, Volume, VolumeSource};
-use scheduler_core::state::{Instance, Obstacle, Outcome, RunResult};
+use scheduler_core::state::{Obstacle, Outcome, RunResult, VolumeCopy};
 
 use crate::cluster::{Cluster, command, job, name, put, service};
 use crate::jobs::results;
@@ -30,7 +30,7 @@ pub(crate) fn with(mut spec: Spec, volumes: &[&str]) -> Spec {
 }
 
 /// Defines the service `shop/NAME`, whose command is its name.
-pub(crate) fn sharer(name: &str, count: u32, volumes: &[&str]) -> Change {
+pub(crate) fn consumer(name: &str, count: u32, volumes: &[&str]) -> Change {
     put(
         &format!("shop/{name}"),
         with(service(name, count, |_| {}), volumes),
@@ -64,13 +64,16 @@ pub(crate) fn deploy_all(cluster: &mut Cluster, changes: Vec<Change>) {
 }
 
 /// Returns the current copy of a volume of `shop`.
-pub(crate) fn copy(cluster: &Cluster, volume: &str) -> Instance {
-    let keeper = cluster.scheduler.state().keeper(&name("shop/any"), volume);
-    keeper.unwrap().current_copy().unwrap().clone()
+pub(crate) fn copy(cluster: &Cluster, volume: &str) -> VolumeCopy {
+    let volume = cluster
+        .scheduler
+        .state()
+        .group_volume(&name("shop/any"), volume);
+    volume.unwrap().current().unwrap().clone()
 }
 
 pub(crate) fn id_of(cluster: &Cluster, volume: &str) -> VolumeId {
-    copy(cluster, volume).volumes.into_values().next().unwrap()
+    copy(cluster, volume).id
 }
 
 fn shared_in(task: &TaskInfo) -> impl Iterator<Item = VolumeId> {
@@ -118,11 +121,11 @@ fn refusal(cluster: &mut Cluster, change: Change) -> String {
 }
 
 #[test]
-fn the_data_stays_while_sharers_come_change_and_go_until_it_is_destroyed() {
+fn the_data_stays_while_consumers_come_change_and_go_until_it_is_destroyed() {
     with_and_without_failovers(3, |cluster| {
         deploy_all(
             cluster,
-            vec![sharer("web", 3, &["html"]), sharer("php", 1, &["html"])],
+            vec![consumer("web", 3, &["html"]), consumer("php", 1, &["html"])],
         );
         let (id, host) = (
             id_of(cluster, "html"),
@@ -143,18 +146,16 @@ fn the_data_stays_while_sharers_come_change_and_go_until_it_is_destroyed() {
             .request(Request::DestroyVolume(id.clone()))
             .unwrap_err();
         assert!(used.to_string().contains("'shop/php' uses"), "{used}");
-        assert!(
-            refusal(cluster, Change::Remove(name("shop/html#volume"))).contains("'shop/php' uses")
-        );
+        assert!(refusal(cluster, Change::DestroyVolumes(name("shop"))).contains("'shop/php' uses"));
 
-        // Without sharers, only the volumes are left.
-        cluster.deploy(sharer("php", 1, &[]));
+        // Without consumers, only the volumes are left.
+        cluster.deploy(consumer("php", 1, &[]));
         cluster.deploy(Change::Remove(name("shop/php")));
         cluster.pass(2000);
         assert_eq!(
             (
                 cluster.volumes().len(),
-                cluster.scheduler.state().listed().count()
+                cluster.scheduler.state().left_volumes().count()
             ),
             (2, 2)
         );
@@ -189,9 +190,12 @@ fn the_data_stays_while_sharers_come_change_and_go_until_it_is_destroyed() {
 #[test]
 fn a_removal_of_the_group_destroys_a_volume_after_its_last_task() {
     with_and_without_failovers(1, |cluster| {
-        cluster.deploy(sharer("web", 2, &["html"]));
+        cluster.deploy(consumer("web", 2, &["html"]));
         cluster.cut_off("a0");
-        let all = ["shop/web", "shop/html#volume"].map(|it| Change::Remove(name(it)));
+        let all = [
+            Change::Remove(name("shop/web")),
+            Change::DestroyVolumes(name("shop")),
+        ];
         cluster.change(all.into()).unwrap();
         cluster.pass(700);
         cluster.heal();
@@ -201,7 +205,7 @@ fn a_removal_of_the_group_destroys_a_volume_after_its_last_task() {
 }
 
 #[test]
-fn connected_volumes_are_created_on_an_agent_that_suits_all_their_sharers() {
+fn connected_volumes_are_created_on_an_agent_that_suits_all_their_consumers() {
     with_and_without_failovers(4, |cluster| {
         let mut last = with(
             service("z", 1, |it| {
@@ -219,12 +223,12 @@ fn connected_volumes_are_created_on_an_agent_that_suits_all_their_sharers() {
             with_cpus(1.0, put("filler", service("filler", 1, |_| {}))),
         ));
         cluster.pass(60);
-        let apart = on("a0", sharer("other", 1, &["c"]));
+        let apart = on("a0", consumer("other", 1, &["c"]));
         deploy_all(
             cluster,
             vec![
-                sharer("x", 1, &["a"]),
-                sharer("y", 1, &["b"]),
+                consumer("x", 1, &["a"]),
+                consumer("y", 1, &["b"]),
                 put("shop/z", last),
                 apart,
             ],
@@ -236,15 +240,15 @@ fn connected_volumes_are_created_on_an_agent_that_suits_all_their_sharers() {
 #[test]
 fn a_version_that_would_join_volumes_on_two_agents_is_refused_or_waits() {
     with_and_without_failovers(2, |cluster| {
-        deploy_all(cluster, vec![on("a0", sharer("x", 1, &["a", "b"]))]);
-        cluster.deploy(on("a0", sharer("x", 1, &["a"])));
+        deploy_all(cluster, vec![on("a0", consumer("x", 1, &["a", "b"]))]);
+        cluster.deploy(on("a0", consumer("x", 1, &["a"])));
         cluster
             .request(Request::DestroyVolume(id_of(cluster, "b")))
             .unwrap();
-        cluster.deploy(on("a1", sharer("y", 1, &["b"])));
+        cluster.deploy(on("a1", consumer("y", 1, &["b"])));
         let (running, reason) = (
             cluster.running.clone(),
-            refusal(cluster, sharer("z", 1, &["a", "b"])),
+            refusal(cluster, consumer("z", 1, &["a", "b"])),
         );
         assert!(
             reason.contains("`mesos volumes move shop/b a0`"),
@@ -255,9 +259,9 @@ fn a_version_that_would_join_volumes_on_two_agents_is_refused_or_waits() {
         assert_eq!(cluster.running, running);
 
         // A service's constraints don't move a volume.
-        cluster.deploy(sharer("plain", 1, &[]));
+        cluster.deploy(consumer("plain", 1, &[]));
         let running = cluster.running.clone();
-        cluster.start(on("a0", sharer("plain", 1, &["b"])));
+        cluster.start(on("a0", consumer("plain", 1, &["b"])));
         cluster.pass(60);
         let reason = cluster
             .workload("shop/plain")
@@ -280,20 +284,20 @@ fn a_service_gains_changes_and_loses_volumes_and_follows_them() {
         deploy_all(
             cluster,
             vec![
-                on("a0", sharer("x", 1, &["a"])),
-                on("a1", sharer("y", 1, &["b"])),
+                on("a0", consumer("x", 1, &["a"])),
+                on("a1", consumer("y", 1, &["b"])),
             ],
         );
-        cluster.deploy(sharer("web", 2, &[]));
-        let rollout = cluster.start(sharer("web", 2, &["a"]));
+        cluster.deploy(consumer("web", 2, &[]));
+        let rollout = cluster.start(consumer("web", 2, &["a"]));
         let outcome = cluster.finish(&rollout, |it| assert!(it.count("web") >= 2));
         assert_eq!(
             (outcome, cluster.agents()),
             (Outcome::Succeeded, vec!["a0", "a0", "a0", "a1"])
         );
-        cluster.deploy(sharer("web", 2, &["b"]));
+        cluster.deploy(consumer("web", 2, &["b"]));
         assert_eq!(cluster.agents(), ["a0", "a1", "a1", "a1"]);
-        cluster.deploy(sharer("web", 2, &[]));
+        cluster.deploy(consumer("web", 2, &[]));
         cluster.pass(10);
         assert_eq!((cluster.volumes().len(), cluster.count("web")), (4, 2));
 
@@ -303,13 +307,15 @@ fn a_service_gains_changes_and_loses_volumes_and_follows_them() {
             cluster,
             vec![
                 put("shop/db", with(database("db", 1), &["dumps"])),
-                sharer("backup", 1, &["dumps"]),
+                consumer("backup", 1, &["dumps"]),
             ],
         );
         assert_eq!(copy(cluster, "dumps").agent.host, "a1");
         let joined = put("shop/db", with(database("db", 1), &["a"]));
         assert!(refusal(cluster, joined).contains("volumes move"));
-        assert!(refusal(cluster, sharer("db", 1, &["dumps"])).contains("can't be added, removed"));
+        assert!(
+            refusal(cluster, consumer("db", 1, &["dumps"])).contains("can't be added, removed")
+        );
     });
 }
 
@@ -317,7 +323,7 @@ fn a_service_gains_changes_and_loses_volumes_and_follows_them() {
 fn a_successor_waits_for_proof_of_the_end_also_under_another_name() {
     with_and_without_failovers(2, |cluster| {
         let alone = |it: &Cluster| assert!(it.running.len() <= 1, "{:?}", it.running.keys());
-        cluster.deploy(sharer("db", 1, &["data"]));
+        cluster.deploy(consumer("db", 1, &["data"]));
         let rollout = cluster.start(Change::Restart(name("shop/db")));
         assert_eq!(cluster.finish(&rollout, alone), Outcome::Succeeded);
         let (id, host) = (
@@ -330,7 +336,7 @@ fn a_successor_waits_for_proof_of_the_end_also_under_another_name() {
 
         let renamed = cluster.change(vec![
             Change::Remove(name("shop/db")),
-            sharer("pg", 1, &["data"]),
+            consumer("pg", 1, &["data"]),
         ]);
         cluster.pass(100);
         // Seed 201 of the simulator: the reason is the one that a user can do something about.
@@ -348,13 +354,13 @@ fn a_successor_waits_for_proof_of_the_end_also_under_another_name() {
 }
 
 #[test]
-fn each_sharer_keeps_its_place_and_follows_the_volume_to_a_new_agent_id() {
+fn each_consumer_keeps_its_place_and_follows_the_volume_to_a_new_agent_id() {
     with_and_without_failovers(1, |cluster| {
         deploy_all(
             cluster,
             vec![
-                with_cpus(0.5, sharer("web", 2, &["html"])),
-                with_cpus(0.5, sharer("php", 1, &["html"])),
+                with_cpus(0.5, consumer("web", 2, &["html"])),
+                with_cpus(0.5, consumer("php", 1, &["html"])),
             ],
         );
         let before = cluster.volumes();
@@ -386,13 +392,17 @@ fn each_sharer_keeps_its_place_and_follows_the_volume_to_a_new_agent_id() {
 }
 
 #[test]
-fn all_sharers_give_up_a_lost_agent_together_and_its_copy_stays() {
+fn all_consumers_give_up_a_lost_agent_together_and_its_copy_stays() {
     for is_gone in [false, true] {
         with_and_without_failovers(2, |cluster| {
             let dump = put("shop/dump", with(job("work", Job::default()), &["b"]));
             deploy_all(
                 cluster,
-                vec![sharer("x", 1, &["a"]), sharer("y", 1, &["a", "b"]), dump],
+                vec![
+                    consumer("x", 1, &["a"]),
+                    consumer("y", 1, &["a", "b"]),
+                    dump,
+                ],
             );
             trigger(cluster, "shop/dump");
             let (old, host) = (mounted(cluster), copy(cluster, "a").agent.host.clone());
@@ -401,9 +411,11 @@ fn all_sharers_give_up_a_lost_agent_together_and_its_copy_stays() {
                 cluster.answer_for_all();
             } else {
                 cluster.cut_off(&host);
-                cluster.pass(10);
-                cluster.request(Request::Abandon(name("shop/x"))).unwrap();
             }
+            let launched = cluster.launched.len();
+            cluster.pass(30);
+            assert_eq!(cluster.launched.len(), launched);
+            cluster.request(Request::Abandon(name("shop/x"))).unwrap();
             cluster.pass(30);
             trigger(cluster, "shop/dump");
             assert_eq!(results(cluster, "shop/dump").len(), 2);
@@ -426,10 +438,10 @@ fn all_sharers_give_up_a_lost_agent_together_and_its_copy_stays() {
 }
 
 #[test]
-fn an_abandoned_volume_that_returns_does_not_split_its_sharers() {
+fn an_abandoned_volume_that_returns_does_not_split_its_consumers() {
     with_and_without_failovers(2, |cluster| {
         let dump = put("shop/dump", with(job("work", Job::default()), &["a", "b"]));
-        deploy_all(cluster, vec![sharer("x", 1, &["a"]), dump]);
+        deploy_all(cluster, vec![consumer("x", 1, &["a"]), dump]);
         trigger(cluster, "shop/dump");
         cluster.cut_off(&copy(cluster, "a").agent.host.clone());
         cluster.pass(10);
@@ -447,7 +459,7 @@ fn an_abandoned_volume_that_returns_does_not_split_its_sharers() {
 #[test]
 fn a_copy_that_returns_never_displaces_the_one_in_use() {
     with_and_without_failovers(2, |cluster| {
-        cluster.deploy(sharer("x", 1, &["a"]));
+        cluster.deploy(consumer("x", 1, &["a"]));
         for _ in 0..3 {
             cluster.cut_off(&copy(cluster, "a").agent.host.clone());
             cluster.pass(10);
@@ -466,7 +478,7 @@ fn a_copy_that_returns_never_displaces_the_one_in_use() {
 fn neither_a_removal_nor_a_wipe_gives_up_an_unreachable_task() {
     with_and_without_failovers(2, |cluster| {
         let migrate = put("shop/migrate", with(job("slow", Job::default()), &["a"]));
-        deploy_all(cluster, vec![sharer("db", 1, &["a"]), migrate]);
+        deploy_all(cluster, vec![consumer("db", 1, &["a"]), migrate]);
         trigger(cluster, "shop/migrate");
         let (ids, then, force) = (vec![task_of(cluster, "db")], AfterKill::Wipe, false);
         cluster.cut_off(&copy(cluster, "a").agent.host.clone());
@@ -489,7 +501,7 @@ fn neither_a_removal_nor_a_wipe_gives_up_an_unreachable_task() {
 fn a_volume_on_which_no_task_has_started_binds_nobody_to_its_agent() {
     with_and_without_failovers(2, |cluster| {
         cluster.loses_calls = true;
-        let rollout = cluster.start(sharer("db", 1, &["data"]));
+        let rollout = cluster.start(consumer("db", 1, &["data"]));
         cluster.pass(3);
         cluster.loses_calls = false;
         assert_eq!(cluster.finish(&rollout, |_| {}), Outcome::Succeeded);
@@ -498,7 +510,7 @@ fn a_volume_on_which_no_task_has_started_binds_nobody_to_its_agent() {
     for broken in ["a0", "a1"] {
         let cluster = &mut Cluster::new(2);
         cluster.broken.insert(broken.to_owned());
-        cluster.deploy(sharer("db", 1, &["data"]));
+        cluster.deploy(consumer("db", 1, &["data"]));
         cluster.pass(10);
         assert_eq!(
             (cluster.volumes().len(), cluster.tasks_on(broken).len()),
@@ -513,7 +525,7 @@ fn a_restored_state_creates_no_second_volume_beside_an_unknown_one() {
         let cluster = &mut Cluster::new(2);
         deploy_all(
             cluster,
-            vec![sharer("web", 0, &["html"]), sharer("php", 0, &["html"])],
+            vec![consumer("web", 0, &["html"]), consumer("php", 0, &["html"])],
         );
         let export = cluster.records.clone();
         cluster.deploy(Change::Scale(name("shop/web"), 1));
@@ -556,7 +568,7 @@ fn a_restored_state_creates_no_second_volume_beside_an_unknown_one() {
 #[test]
 fn a_size_is_reserved_once_and_cannot_change() {
     let sized = |service: &str, megabytes| {
-        let mut change = sharer(service, 2, &["html"]);
+        let mut change = consumer(service, 2, &["html"]);
         if let Change::Put { spec, .. } = &mut change {
             let name = "html".to_owned();
             spec.task.volumes[0].source = VolumeSource::Group { name, megabytes };
@@ -573,8 +585,6 @@ fn a_size_is_reserved_once_and_cannot_change() {
 
     let alone = put("alone", with(service("a", 1, |_| {}), &["html"]));
     assert!(refusal(cluster, alone).contains("belongs to a group"));
-    let keeper = cluster.change(vec![put("shop/html#volume", service("a", 1, |_| {}))]);
-    assert!(matches!(keeper, Err(Refusal::Invalid { .. })));
 }
 
 #[test]
@@ -598,9 +608,10 @@ fn only_volumes_without_a_size_have_the_label_that_lifts_the_quota() {
     assert!(paths.iter().eq(["free", "shared-folder"]), "{paths:?}");
     deploy_all(
         cluster,
-        ["shop/db", "shop/shared#volume"]
-            .map(|it| Change::Remove(name(it)))
-            .into(),
+        vec![
+            Change::Remove(name("shop/db")),
+            Change::DestroyVolumes(name("shop")),
+        ],
     );
     cluster.pass(10);
     assert!(cluster.is_pristine());

@@ -14,9 +14,7 @@ use crate::volumes::database;
 
 pub(crate) fn restore_records(cluster: &mut Cluster, export: Records) {
     cluster.records = export;
-    for write in records::restore(&records::load(&cluster.records).unwrap()) {
-        write.apply_to(&mut cluster.records);
-    }
+    cluster.records.extend([records::restore_mark()]);
 }
 
 /// Restores an export, lets time pass, and asserts that no task has started or ended.

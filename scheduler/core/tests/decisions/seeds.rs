@@ -34,9 +34,7 @@ fn with_unknown_tasks(spec: Spec) -> Cluster {
 
 pub(crate) fn restore(cluster: &mut Cluster, export: records::Records) {
     cluster.records = export;
-    for write in records::restore(&records::load(&cluster.records).unwrap()) {
-        write.apply_to(&mut cluster.records);
-    }
+    cluster.records.extend([records::restore_mark()]);
     cluster.restart_after(Duration::from_secs(60));
     cluster.pass(30);
 }

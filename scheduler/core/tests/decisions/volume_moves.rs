@@ -15,18 +15,17 @@ use crate::restored::adopt_tasks;
 use crate::resuming::start;
 use crate::rollouts::with_and_without_failovers;
 use crate::seeds::restore;
-use crate::volumes::{database, volume_id};
+use crate::volumes::{database, volume_id, volume_with};
 
 /// A move, as its command knows it.
 struct Mover {
-    workload: &'static str,
     volume: VolumeId,
     id: MoveId,
 }
 
 impl Mover {
     /// Begins to move a workload's only instance to the other of two agents, and lets offers come.
-    fn begin(cluster: &mut Cluster, workload: &'static str) -> Self {
+    fn begin(cluster: &mut Cluster, workload: &str) -> Self {
         let before = instance(cluster, workload);
         let to = if before.agent.host == "a0" {
             "a1"
@@ -37,12 +36,8 @@ impl Mover {
         let begin = Request::MoveVolumes(volume.clone(), MoveStep::Begin(to.into()));
         cluster.request(begin).unwrap();
         cluster.pass(3);
-        let id = instance(cluster, workload).volume_move.unwrap().id;
-        Self {
-            workload,
-            volume,
-            id,
-        }
+        let id = volume_with(cluster, &volume).moving.unwrap().id;
+        Self { volume, id }
     }
 
     fn step(&self, cluster: &mut Cluster, step: fn(MoveId) -> MoveStep) -> Answer {
@@ -55,11 +50,15 @@ impl Mover {
     }
 
     fn state(&self, cluster: &Cluster) -> VolumeMove {
-        *instance(cluster, self.workload).volume_move.unwrap()
+        volume_with(cluster, &self.volume).moving.unwrap()
     }
 
     fn copy(&self, cluster: &Cluster) -> String {
-        self.state(cluster).copy.unwrap().volumes["data"].to_string()
+        volume_with(cluster, &self.volume)
+            .incoming()
+            .unwrap()
+            .id
+            .to_string()
     }
 }
 
@@ -69,7 +68,7 @@ fn cancel(id: MoveId) -> MoveStep {
 
 fn instance(cluster: &Cluster, workload: &str) -> Instance {
     let mut holders = cluster.workload(workload).volume_holders();
-    holders.find(|it| !it.is_old_copy).unwrap().clone()
+    holders.next().unwrap().clone()
 }
 
 fn used_volumes(cluster: &Cluster) -> Vec<String> {

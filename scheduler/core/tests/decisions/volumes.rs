@@ -2,9 +2,10 @@
 
 use messages::v1::{TaskInfo, TaskState};
 use model::resources::Scalar;
+use scheduler_core::VolumeId;
 use scheduler_core::request::{Change, Refusal, Request};
 use scheduler_core::spec::{Spec, Volume, VolumeSource};
-use scheduler_core::state::{Obstacle, Outcome};
+use scheduler_core::state::{self, Obstacle, Outcome};
 
 use crate::cluster::{Cluster, name, put, service};
 use crate::rollouts::with_and_without_failovers;
@@ -12,6 +13,11 @@ use crate::rollouts::with_and_without_failovers;
 pub(crate) fn volume_id(task: &TaskInfo) -> String {
     let disk = task.resources.iter().find_map(|it| it.disk.clone());
     disk.unwrap().persistence.unwrap().id
+}
+
+/// Returns the volume that has a copy with this ID.
+pub(crate) fn volume_with(cluster: &Cluster, copy: &VolumeId) -> state::Volume {
+    state::Volume::clone(cluster.scheduler.state().find_copy(copy).unwrap().0)
 }
 
 pub(crate) fn database(command: &str, count: u32) -> Spec {
@@ -284,27 +290,53 @@ fn a_volume_that_a_reinstalled_machine_lacks_is_reported_and_waited_for() {
 }
 
 #[test]
-fn an_instance_starts_anew_once_its_agent_is_gone_and_the_old_volume_is_kept() {
+fn an_instance_waits_for_an_agent_that_is_gone_until_its_volume_is_abandoned() {
     for is_running in [true, false] {
         with_and_without_failovers(2, |cluster| {
             cluster.deploy(put("db", database("one", 1)));
             cluster.deploy(Change::Scale(name("db"), is_running.into()));
-            let resources = cluster.take_out("a0");
+            let (first, resources) = (cluster.launched[0].clone(), cluster.take_out("a0"));
             cluster.answer_for_all();
-            cluster.deploy(Change::Scale(name("db"), 1));
+            cluster.start(Change::Scale(name("db"), 1));
+            cluster.pass(100);
+            let obstacle = Obstacle::AgentAway("a0".to_owned());
+            assert_eq!(cluster.workload("db").obstacle, Some(obstacle));
+            assert_eq!(cluster.launched.len(), 1);
+
+            cluster.request(Request::Abandon(name("db"))).unwrap();
             cluster.pass(15);
             assert_eq!(cluster.agents(), ["a1"]);
+            let volume = volume_with(cluster, &volume_id(&first).as_str().into());
+            let current = volume.current().unwrap();
+            assert_eq!((current.agent.host.as_str(), current.generation), ("a1", 2));
 
+            // The abandoned copy stays when it returns, and no further instance gets its older data.
             cluster.free.insert("again".to_owned(), resources);
+            cluster.add_agent();
             cluster.deploy(Change::Restart(name("db")));
-            assert_eq!((cluster.agents(), cluster.volumes().len()), (vec!["a1"], 2));
             cluster.deploy(Change::Scale(name("db"), 2));
-            assert_eq!(
-                (cluster.agents(), cluster.volumes().len()),
-                (vec!["a1", "again"], 2)
-            );
+            assert_eq!((cluster.running.len(), cluster.volumes().len()), (2, 3));
+            assert!(!used_volumes(cluster).contains(&volume_id(&first)));
         });
     }
+}
+
+#[test]
+fn an_abandoned_copy_serves_again_if_it_returns_before_its_successor_starts() {
+    with_and_without_failovers(1, |cluster| {
+        cluster.deploy(put("db", database("one", 1)));
+        let volumes = cluster.volumes();
+        cluster.cut_off("a0");
+        cluster.pass(10);
+        cluster.request(Request::Abandon(name("db"))).unwrap();
+        cluster.pass(10);
+        cluster.heal();
+        cluster.pass(700);
+        assert_eq!(
+            (used_volumes(cluster), cluster.volumes()),
+            (volumes.clone(), volumes)
+        );
+    });
 }
 
 #[test]

@@ -43,7 +43,7 @@ impl Evacuation {
                 Some(service) if service.count == Count::PerAgent => {}
                 Some(_) => {
                     evacuation.left += tasks.len();
-                    let summary = Status::brief(workload, now).summary;
+                    let summary = Status::brief(workload, state, now).summary;
                     evacuation.moving.push((name.to_string(), summary));
                 }
             }

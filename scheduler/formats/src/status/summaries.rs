@@ -5,11 +5,11 @@ use std::time::Duration;
 use model::TaskId;
 use model::claims::{ClaimState, ClaimStatus};
 use scheduler_core::spec::Job;
-use scheduler_core::state::{Instance, Obstacle, Phase, Shortage, Stage, Waiting, Workload};
+use scheduler_core::state::{Instance, Obstacle, Phase, Shortage, Stage, State, Waiting, Workload};
 use scheduler_core::{Timestamp, shell_word};
 use task_names::shown_in;
 
-use super::{awaits_promotion, port_faults, result_word, rough};
+use super::{VolumeStatus, awaits_promotion, port_faults, result_word, rough};
 
 /// Time for which a launch waits for room before its service or job needs attention.
 const STUCK_DELAY: Duration = Duration::from_secs(60);
@@ -18,14 +18,15 @@ const STUCK_DELAY: Duration = Duration::from_secs(60);
 const OFFER_DELAY: Duration = Duration::from_secs(5);
 
 /// Returns the parts of a service's summary, and whether it is failing.
-pub(super) fn service_summary(workload: &Workload, now: Timestamp) -> (Vec<String>, bool) {
+pub(super) fn service_summary(
+    workload: &Workload,
+    state: &State,
+    now: Timestamp,
+) -> (Vec<String>, bool) {
     if workload.is_removed {
-        let volumes = workload
-            .data_holders()
-            .map(|it| it.volumes.len())
-            .sum::<usize>();
+        let volumes = VolumeStatus::of(workload, state).into_iter();
+        let volumes = volumes.filter(|it| it.consumers.is_none()).count();
         let summary = match (workload.tasks().count(), volumes) {
-            _ if workload.is_keeper() => "left, keeps its data".to_owned(),
             (0, 1) => "removed, keeps 1 volume".to_owned(),
             (0, volumes @ 2..) => format!("removed, keeps {volumes} volumes"),
             (tasks, _) => format!("stopping, {tasks} left"),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use model::AgentId;
 use scheduler_core::spec::Task;
-use scheduler_core::state::{Instance, MoveStage, State, Workload};
+use scheduler_core::state::{CopyState, MoveStage, State, VolumeName, Workload};
 use scheduler_core::{MoveId, VolumeId, shell_word};
 use serde::{Deserialize, Serialize};
 
@@ -26,37 +26,36 @@ pub struct MoveStatus {
 impl MoveStatus {
     /// Describes the move of the volume with this ID, if it has one.
     pub fn of(state: &State, volume: &VolumeId) -> Option<Self> {
-        let (workload, instance) = state.holder_of(volume)?;
-        let (own, moving) = (
-            instance.volume_move.as_ref()?,
-            state.moving_with(workload, instance),
-        );
-        let instances = || moving.iter().map(|it| it.1);
-        let mut stages = instances().filter_map(|it| Some(&it.volume_move.as_ref()?.stage));
+        let (volume, copy) = state.find_copy(volume)?;
+        let takes_part = copy.is_current() || copy.state == CopyState::Incoming;
+        let own = volume.moving.as_ref().filter(|_| takes_part)?;
+        let moving: Vec<_> = state.moving(&own.id).collect();
+        let mut stages = moving
+            .iter()
+            .filter_map(|it| Some(&it.moving.as_ref()?.stage));
         let refusal = stages.find(|it| matches!(it, MoveStage::Refused(_)));
-        let has_room = instances().all(|it| it.unfinished_copy().is_some());
-        let with_data = instances().filter(|it| has_room && !it.has_only_placeholder());
-        let copies = with_data.flat_map(Instance::copied_volumes);
+        let has_room = moving.iter().all(|it| it.incoming().is_some());
+        let with_data = moving
+            .iter()
+            .filter(|it| has_room && !it.name.is_placeholder());
+        let copies =
+            with_data.filter_map(|it| Some((it.current()?.id.clone(), it.incoming()?.id.clone())));
         Some(Self {
             id: own.id.clone(),
             to: own.to.clone(),
             stage: refusal.unwrap_or(&own.stage).clone(),
-            is_stopped: moving
-                .iter()
-                .all(|(workload, it)| state.is_at_rest(workload, it)),
-            copies: copies
-                .map(|(old, new)| (old.clone(), new.clone()))
-                .collect(),
+            is_stopped: moving.iter().all(|it| state.is_at_rest(it)),
+            copies: copies.collect(),
         })
     }
 }
 
 /// Returns the commands that end a move whose command has fallen silent.
-pub(super) fn interrupted(workload: &Workload) -> Option<String> {
-    workload.volume_holders().find_map(|instance| {
-        let own = instance.volume_move.as_ref()?;
-        let copy = own.copy.as_ref().filter(|_| own.stage == MoveStage::Interrupted)?;
-        let (name, host) = (name_of(workload, instance), &copy.agent.host);
+pub(super) fn interrupted(workload: &Workload, state: &State) -> Option<String> {
+    state.own_volumes(&workload.name).find_map(|volume| {
+        let own = volume.moving.as_ref()?;
+        let copy = volume.incoming().filter(|_| own.stage == MoveStage::Interrupted)?;
+        let (name, host) = (word(&volume.name), &copy.agent.host);
         Some(format!(
             "Its move to {host} was interrupted. `mesos volumes move {name} {host}` begins it again, and \
              `mesos volumes move {name} --cancel` frees its room there."
@@ -68,12 +67,17 @@ pub(super) fn interrupted(workload: &Workload) -> Option<String> {
 /// "constraints".
 pub(crate) fn contradiction(workload: &Workload, task: &Task) -> Option<String> {
     let instance = *workload.misplaced(task).first()?;
-    let (name, host) = (name_of(workload, instance), &instance.agent.host);
+    let volume = VolumeName::of_instance(
+        &workload.name,
+        &instance.id,
+        instance.volumes.keys().next_back()?,
+    );
+    let (name, host) = (word(&volume), &instance.agent.host);
     Some(format!(
         "rule out {host}, but {name} stays there with its volume. `mesos volumes move {name} HOST` moves both"
     ))
 }
 
-fn name_of(workload: &Workload, instance: &Instance) -> String {
-    shell_word(&workload.name_of(instance)).to_string()
+fn word(volume: &VolumeName) -> String {
+    shell_word(&volume.to_string()).to_string()
 }

@@ -1,12 +1,13 @@
-//! The summary of a persistent volume.
+//! The summaries of the copies of persistent volumes.
 
 use model::AgentId;
-use scheduler_core::spec::DiskChoice;
-use scheduler_core::state::{Instance, State, Workload};
+use scheduler_core::state::{
+    CopyState, Instance, Owner, State, Volume, VolumeCopy, VolumeName, Workload,
+};
 use scheduler_core::{InstanceId, VolumeId};
 use serde::{Deserialize, Serialize};
 
-/// A persistent volume of a service, job or group, or one that a removal has left.
+/// A copy of a persistent volume.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct VolumeStatus {
     /// Its ID.
@@ -14,15 +15,15 @@ pub struct VolumeStatus {
     /// The service or job that it belongs to, or the full name of a group's volume.
     pub service: String,
     /// For a volume of a group, the services and jobs that name it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub sharers: Option<Vec<String>>,
+    #[serde(rename = "sharers", default, skip_serializing_if = "Option::is_none")]
+    pub consumers: Option<Vec<String>>,
     /// Whether it is the copy of a group's volume that tasks get.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_current: bool,
     /// A service or job that runs on it, or is meant to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
-    /// The ID of its instance. The volumes of an instance are destroyed together.
+    /// The ID of its instance, or the full name of a group's volume. The volumes of an instance are destroyed together.
     pub instance: InstanceId,
     /// Its path in the task's sandbox.
     pub path: String,
@@ -41,7 +42,7 @@ pub struct VolumeStatus {
     /// Whether its instance runs, or is meant to.
     #[serde(default)]
     pub is_in_use: bool,
-    /// Whether a move has left it.
+    /// Whether a later copy has replaced it.
     #[serde(default)]
     pub is_old_copy: bool,
     /// The new volume of its unfinished move.
@@ -52,82 +53,79 @@ pub struct VolumeStatus {
 impl VolumeStatus {
     /// Returns the name of its instance, such as `shop/db@1a2b3c4d`, or that of a group's volume.
     pub fn instance_name(&self) -> String {
-        match self.sharers {
+        match self.consumers {
             Some(_) => self.service.clone(),
             None => task_names::shown_in(&self.service, self.instance.as_str()),
         }
     }
 
-    /// Describes all volumes.
+    /// Describes the copies of all volumes.
     pub fn all(state: &State) -> impl Iterator<Item = Self> {
-        (state.workloads.values()).flat_map(|it| Self::kept_by(it, state))
+        (state.volumes.values()).flat_map(|it| Self::copies_of(it, state))
     }
 
-    /// Describes the volumes of a workload, and those of its group that it names.
+    /// Describes the copies of a workload's volumes, and of those of its group that it names.
     pub fn of(workload: &Workload, state: &State) -> Vec<Self> {
-        let names = workload
-            .volume_names()
-            .into_iter()
-            .filter(|_| !workload.is_keeper());
-        let keepers = names.filter_map(|it| state.keeper(&workload.name, it));
-        let owners = [workload].into_iter().chain(keepers.map(|it| &**it));
-        owners.flat_map(|it| Self::kept_by(it, state)).collect()
+        let names = workload.volume_names().into_iter();
+        let shared = names.filter_map(|it| state.group_volume(&workload.name, it));
+        let all = state.own_volumes(&workload.name).chain(shared);
+        all.flat_map(|it| Self::copies_of(it, state)).collect()
     }
 
-    fn kept_by(workload: &Workload, state: &State) -> Vec<Self> {
-        let shared = workload.name.kept_volume().filter(|_| workload.is_keeper());
-        let sharers: Option<Vec<_>> = shared.map(|_| {
-            state
-                .sharers(workload)
-                .map(|it| it.name.to_string())
-                .collect()
-        });
-        let mut all = Vec::new();
-        for instance in workload.data_holders() {
-            let user = state.user_of(workload, instance);
-            let is_current = workload
-                .current_copy()
-                .is_some_and(|it| it.id == instance.id);
-            let word = match &sharers {
-                _ if user.is_some() => "in use",
-                _ if instance.is_old_copy => "old copy",
-                _ if instance.is_abandoned => "abandoned",
-                Some(_) if !is_current => "spare",
-                Some(sharers) if sharers.is_empty() => "left",
-                Some(_) => "idle",
-                None => unused_state(workload, instance),
-            };
-            let disks = &workload.spec_of(instance).task.disks;
-            let has_size = |path| disks.get(path).is_none_or(|it: &DiskChoice| !it.is_unsized);
-            all.extend(instance.volumes.iter().map(|(path, id)| {
-                Self {
-                    id: id.clone(),
-                    service: shared.unwrap_or(workload.name.as_str()).to_owned(),
-                    sharers: sharers.clone(),
-                    is_current,
-                    user: user.map(|it| it.name.to_string()),
-                    instance: instance.id.clone(),
-                    path: path.clone(),
-                    megabytes: workload
-                        .volume_size(instance, path)
-                        .filter(|_| has_size(path)),
-                    host: instance.agent.host.clone(),
-                    agent_id: instance.agent.id.clone(),
-                    folder: instance.disks.get(id).map(|disk| disk.folder.clone()),
-                    state: word.to_owned(),
-                    is_in_use: user.is_some(),
-                    is_old_copy: instance.is_old_copy,
-                    copy: (instance.unfinished_copy()).and_then(|it| it.volumes.get(path).cloned()),
+    fn copies_of(volume: &Volume, state: &State) -> Vec<Self> {
+        let name = &volume.name;
+        let own = state.instance_of(&name.owner);
+        let is_wiped =
+            |copy: &VolumeCopy| copy.is_current() && own.is_some_and(|(_, it)| !it.keeps_volumes());
+        let copies = volume
+            .kept()
+            .filter(|it| !name.is_placeholder() && !is_wiped(it));
+        let describe = |copy: &VolumeCopy| {
+            let (service, instance, consumers) = match &name.owner {
+                Owner::Instance(workload, id) => (workload.to_string(), id.clone(), None),
+                Owner::Group(_) => {
+                    let consumers = state.consumers(name).into_iter();
+                    let consumers: Vec<_> = consumers.map(|it| it.name.to_string()).collect();
+                    (name.to_string(), name.to_string().into(), Some(consumers))
                 }
-            }));
-        }
-        all
+            };
+            let user = state.user_of(name, copy);
+            let word = match (&copy.state, &consumers, own) {
+                _ if user.is_some() => "in use",
+                (CopyState::Replaced(_), ..) => "old copy",
+                (CopyState::Abandoned(_), ..) => "abandoned",
+                (_, Some(consumers), _) if !consumers.is_empty() => "idle",
+                (_, _, Some((workload, instance))) => unused_state(workload, instance, name),
+                _ => "left",
+            };
+            let defined = own
+                .and_then(|(workload, it)| volume.reserved_megabytes(&workload.spec_of(it).task));
+            Self {
+                id: copy.id.clone(),
+                service,
+                is_current: copy.is_current() && consumers.is_some(),
+                consumers,
+                user: user.map(|it| it.name.to_string()),
+                instance,
+                path: name.path(),
+                megabytes: copy.disk.as_ref().map_or(defined, |_| copy.megabytes()),
+                host: copy.agent.host.clone(),
+                agent_id: copy.agent.id.clone(),
+                folder: copy.disk.as_ref().map(|it| it.folder.clone()),
+                state: word.to_owned(),
+                is_in_use: user.is_some(),
+                is_old_copy: !copy.is_current() && copy.successor().is_some(),
+                copy: (volume.incoming().filter(|_| copy.is_current())).map(|it| it.id.clone()),
+            }
+        };
+        copies.map(describe).collect()
     }
 }
 
-/// Returns the state of an instance's own volumes while it is not meant to run.
-fn unused_state(workload: &Workload, instance: &Instance) -> &'static str {
-    if workload.is_removed || !workload.spec().task.has_persistent_volumes() {
+/// Returns the state of an instance's own volume while the instance is not meant to run on it.
+fn unused_state(workload: &Workload, instance: &Instance, volume: &VolumeName) -> &'static str {
+    let mut defined = workload.spec().task.own_volumes();
+    if workload.is_removed || !defined.any(|(it, _)| it.path == volume.name) {
         "left"
     } else if workload.spec().job().is_some() && !workload.spares.contains(&instance.id) {
         "idle"

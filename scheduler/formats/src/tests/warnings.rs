@@ -81,7 +81,7 @@ fn unused_declarations_of_an_image_are_named_with_their_remedy() {
         (KEPT, "network: overlay", None),
     ] {
         let text = format!("service: web\nimage: a\n{volumes}\n{ports}");
-        let found = Status::brief(&running(&text), Timestamp(2)).image_warnings;
+        let found = Status::brief(&running(&text), &State::default(), Timestamp(2)).image_warnings;
         assert_eq!(found.len(), expected.iter().len(), "{text}: {found:?}");
         assert!(
             found.concat().contains(expected.unwrap_or_default()),
@@ -92,11 +92,15 @@ fn unused_declarations_of_an_image_are_named_with_their_remedy() {
         "service: shop/db\nimage: a\n{KEPT}\nprivate_network: true\nports: [{{container: 81}}]"
     ));
     assert!(
-        Status::brief(&private, Timestamp(2))
+        Status::brief(&private, &State::default(), Timestamp(2))
             .image_warnings
             .is_empty()
     );
-    let job = Status::brief(&running("job: migrate\nimage: a"), Timestamp(2));
+    let job = Status::brief(
+        &running("job: migrate\nimage: a"),
+        &State::default(),
+        Timestamp(2),
+    );
     assert!(job.image_warnings.is_empty());
 }
 
@@ -118,7 +122,8 @@ fn a_relative_host_needs_something_that_provides_it() {
         let text = format!("service: web\nimage: a\nvolumes: [{{path: /data, host: {host}}}{rest}");
         let found = definitions(&text);
         assert_eq!(found.warnings.len(), count, "{text}");
-        let shown = Status::brief(&first_workload(found), Timestamp(2)).volume_warnings;
+        let shown =
+            Status::brief(&first_workload(found), &State::default(), Timestamp(2)).volume_warnings;
         assert_eq!(shown.len(), count, "{text}");
         assert!(
             shown

@@ -129,15 +129,9 @@ impl Export {
     /// If the export is damaged or newer, or the keys don't fit.
     pub fn for_restore(mut self, keys: &Keys) -> Result<(Self, State), StoreError> {
         let state = self.state()?;
-        for write in records::restore(&state) {
-            match write.value {
-                Some(value) => {
-                    let text = to_text(&write.key, &value)?;
-                    self.records.insert(write.key, text)
-                }
-                None => self.records.remove(&write.key),
-            };
-        }
+        let (key, value) = records::restore_mark();
+        let text = to_text(&key, &value)?;
+        self.records.insert(key, text);
         let all = self.records.iter_mut();
         for (key, text) in all.filter(|it| keys.encrypts() && it.0.starts_with(SECRET_PREFIX)) {
             if let Some(sealed) = keys.reseal(key, &to_bytes(key, text)?)? {

@@ -23,6 +23,7 @@ pub(super) fn idle(state: State) -> State {
         secrets,
         networks: Default::default(),
         deployments: Default::default(),
+        volumes: Default::default(),
         discarded_volumes: Default::default(),
         restored: None,
         ..state

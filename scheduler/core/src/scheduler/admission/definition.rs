@@ -13,7 +13,7 @@ use crate::name::MAX_NAME_BYTES;
 use crate::request::{Expect, Refusal};
 use crate::scheduler::handle::proxies;
 use crate::spec::{Count, DiskKind, Kind, Problem, Spec, Task};
-use crate::state::{Gates, Goal, Revision, Stage, Workload};
+use crate::state::{Gates, Goal, Revision, Stage, State, Workload};
 use crate::{Name, Version};
 
 type Checked = Result<Revision, Refusal>;
@@ -29,8 +29,8 @@ impl Admission<'_> {
     ) -> Checked {
         // A removed workload keeps its name until its tasks have ended and its volumes are destroyed.
         if let Some(old) = self.store.workloads.get(name) {
-            check_sizes(old, &spec)?;
-            check_kind(old, &spec)?;
+            check_sizes(self.store, old, &spec)?;
+            check_kind(self.store, old, &spec)?;
         }
         let old = self.store.workload(name);
         let is_stale = match expect {
@@ -139,7 +139,7 @@ impl Admission<'_> {
     /// Returns the mistakes of a task that only the state and the settings reveal.
     fn problems_in_context(&self, name: &Name, task: &Task) -> Vec<Problem> {
         let (role, secrets) = (self.settings.role_of(self.store, name), &self.store.secrets);
-        let mut problems = self.volume_name_problems(name, task);
+        let mut problems = Self::volume_name_problems(name, task);
         for secret in task.secrets().filter(|it| !secrets.contains_key(*it)) {
             let message = format!("secret '{secret}' does not exist: set it first");
             problems.push(Problem::new("secrets", message));
@@ -171,11 +171,11 @@ impl Admission<'_> {
 }
 
 /// Refuses to turn one of job, pod and plain service into another.
-fn check_kind(old: &Workload, spec: &Spec) -> Result<(), Refusal> {
+fn check_kind(state: &State, old: &Workload, spec: &Spec) -> Result<(), Refusal> {
     let (name, kind) = (&old.name, |it: &Spec| (it.job().is_some(), it.is_pod()));
     if kind(old.spec()) == kind(spec) {
         Ok(())
-    } else if old.is_removed && old.has_volumes() {
+    } else if old.is_removed && state.has_own_volumes(name) {
         let message = format!(
             "a removed service of another kind has left volumes: \
              `mesos remove {name} --destroy-volumes` destroys them"
@@ -191,12 +191,14 @@ fn check_kind(old: &Workload, spec: &Spec) -> Result<(), Refusal> {
 }
 
 /// Refuses to shrink a volume. A rollback skips this check, and leaves the volume at its size.
-fn check_sizes(workload: &Workload, spec: &Spec) -> Result<(), Refusal> {
+fn check_sizes(state: &State, workload: &Workload, spec: &Spec) -> Result<(), Refusal> {
     for (volume, megabytes) in spec.task.persistent_volumes() {
         let mut defined = workload.spec().task.persistent_volumes();
         let is_same = defined.any(|(it, size)| it.path == volume.path && size == megabytes);
-        let holders = workload.volume_holders();
-        let sizes = holders.filter_map(|it| workload.volume_size(it, &volume.path));
+        let own = state
+            .own_volumes(&workload.name)
+            .filter(|it| it.name.name == volume.path);
+        let sizes = own.filter_map(|it| it.reserved_megabytes(&workload.spec().task));
         if let Some(size) = sizes.max().filter(|size| *size > megabytes && !is_same) {
             let message = format!("'{}' has {size} MB, and can't shrink", volume.path);
             return Err(invalid(&workload.name, "volumes", message));
@@ -217,7 +219,7 @@ fn changes_volumes(old: &Workload, task: &Task) -> bool {
     };
     let (before, after) = (mounts(&old.spec().task), mounts(task));
     // A removed service's volumes return only with a definition that has any.
-    let has_data = old.data_holders().next().is_some();
+    let has_data = old.volume_holders().any(|it| !it.has_only_placeholder());
     let gets_data_back = has_data && !before.is_empty() && !after.is_empty();
     (before != after && (!old.is_removed || gets_data_back))
         // A task that has only volumes of its group would not mount the data of the old instances.

@@ -25,6 +25,8 @@ pub(crate) struct Edits {
     pub(crate) rolled_back: BTreeSet<Name>,
     /// The removed workloads whose volumes are destroyed.
     pub(crate) wiped: BTreeSet<Name>,
+    /// The groups whose volumes are destroyed.
+    pub(crate) wiped_groups: BTreeSet<Name>,
     /// The next form of each group that changes, or `None` if it is removed.
     pub(crate) groups: BTreeMap<Name, Option<Group>>,
     /// Whether a service or group was named, even without a difference.

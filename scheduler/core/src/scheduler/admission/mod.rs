@@ -70,6 +70,11 @@ impl Admission<'_> {
                 edits.groups.insert(name, None);
                 return Ok(());
             }
+            Change::DestroyVolumes(group) => {
+                edits.needs_deployment = true;
+                edits.wiped_groups.insert(group);
+                return Ok(());
+            }
             Change::Put { name, spec, expect } => {
                 (Some(self.put(&name, *spec, expect, edits)?), name)
             }
@@ -81,8 +86,7 @@ impl Admission<'_> {
             Change::Revert(name, to) => (Some(self.roll_back(&name, to, keep_scale, edits)?), name),
             Change::Remove(name) => {
                 // A removed service can be removed again, to destroy the volumes that it has left.
-                let workload = self.store.workloads.get(&name);
-                if !workload.is_some_and(|it| it.has_volumes()) {
+                if !self.store.has_own_volumes(&name) {
                     self.store.existing(&name)?;
                 }
                 edits.wiped.insert(name.clone());

@@ -6,15 +6,15 @@ use std::sync::Arc;
 use messages::v1::TaskState;
 use model::AgentId;
 
-use super::group_volumes::NewCopy;
-use super::{probes, used_ports};
+use super::{probes, used_ports, volume_requests};
+use crate::placement::disk_of;
 use crate::request::{AdoptedTask, Adoption, Refusal};
 use crate::scheduler::parts::{Agents, Ports, Store};
 use crate::scheduler::{TaskRef, Turn};
 use crate::spec::{Count, HostPort, PodContainer, Task};
 use crate::state::{
-    ContainerTask, Goal, Health, Instance, Phase, Restored, Revision, Workload, instance_of,
-    instance_prefix,
+    ContainerTask, CopyState, Goal, Health, Instance, Owner, Phase, Restored, Revision, VolumeCopy,
+    VolumeName, Workload, instance_of, instance_prefix,
 };
 use crate::{InstanceId, Name, Timestamp, VolumeId, shell_word};
 
@@ -31,29 +31,38 @@ pub(crate) fn adopt(
         agents,
         restored: &store.restored.clone().unwrap_or_default(),
         workload: store.existing(name)?,
-        known: store.known_volumes(),
+        store,
         now: turn.now,
     };
     let mut copies = BTreeMap::new();
     let (instances, tasks) = match adoption {
         Adoption::Tasks(tasks) => (adopter.tasks(tasks.clone()), tasks),
         Adoption::Volumes(mut ids) => {
-            copies.extend(ids.iter().filter_map(|id| adopter.copy(id)));
+            copies.extend(ids.iter().filter_map(|id| adopter.of_group(id)));
             ids.retain(|id| !copies.contains_key(id));
             let id = format!("{}{}", instance_prefix(name), turn.env.uuid()).into();
-            let own = (copies.is_empty() || !ids.is_empty()).then(|| adopter.volumes(id, &ids));
+            let own = (copies.is_empty() || !ids.is_empty()).then(|| adopter.volumes(&id, &ids));
             (own.into_iter().collect(), Vec::new())
         }
     };
     let refusal = |reason| Refusal::Conflict(format!("'{name}' has adopted nothing: {reason}"));
     let instances: Vec<_> = instances.map_err(refusal)?;
-    let mounted = instances.iter().flat_map(|it| &it.group_volumes);
-    copies.extend(mounted.filter_map(|id| adopter.copy(id)));
-    for copy in copies.into_values() {
-        copy.record(store, true, turn);
+    for instance in &instances {
+        copies.extend((instance.group_volumes.iter()).filter_map(|id| adopter.of_group(id)));
+        let own = instance.volumes.iter();
+        copies.extend(own.map(|(path, id)| {
+            (
+                id.clone(),
+                VolumeName::of_instance(name, &instance.id, path),
+            )
+        }));
     }
+    for (id, volume) in copies {
+        take_copy(store, agents, &volume, &id, turn);
+    }
+    let ids: BTreeSet<_> = instances.iter().map(|it| it.id.clone()).collect();
     if let Some(workload) = store.edit(name) {
-        make_room(workload, &instances);
+        make_room(workload, &ids);
         workload.restart_rollout_clock(turn.now);
     }
     for instance in instances {
@@ -68,13 +77,39 @@ pub(crate) fn adopt(
     Ok(())
 }
 
+/// Makes an unknown copy the current one of a volume. The tasks on the former one are stopped.
+fn take_copy(
+    store: &mut Store,
+    agents: &Agents,
+    volume: &VolumeName,
+    id: &VolumeId,
+    turn: &mut Turn<'_, '_>,
+) -> Option<()> {
+    let restored = store.restored_mut()?;
+    let known = agents.get(&restored.volumes.get(id)?.agent)?;
+    restored.volumes.remove(id);
+    if let Owner::Group(_) = volume.owner {
+        restored.adopted_copies.insert(id.clone());
+    }
+    let displaced = store
+        .volumes
+        .get(volume)
+        .and_then(|it| it.current().cloned());
+    let disk = known.volume(id).and_then(|it| disk_of(&it.to_proto()));
+    let state = CopyState::Abandoned(None);
+    store.add_copy(
+        volume,
+        VolumeCopy::new(id.clone(), &known.agent, disk, state, turn.now),
+    );
+    store.edit_volume(volume, |it| it.make_current(id));
+    volume_requests::evict(store, volume, &displaced?.id, turn);
+    Some(())
+}
+
 fn add_instance(store: &mut Store, name: &Name, instance: Instance, turn: &mut Turn<'_, '_>) {
     if let Some(restored) = store.restored_mut() {
         for task in instance.task_ids() {
             restored.tasks.remove(task);
-        }
-        for volume in instance.volumes.values() {
-            restored.volumes.remove(volume);
         }
     }
     let instance = store.add_task(name, instance, turn.now);
@@ -88,14 +123,11 @@ fn add_instance(store: &mut Store, name: &Name, instance: Instance, turn: &mut T
 
 /// Turns other instances with volumes into spares, as far as the service would have too many. The adopted instances
 /// stay, since they have the newest data. Idle instances give way first, and then those that were launched last.
-fn make_room(workload: &mut Workload, adopted: &[Instance]) {
-    let adopted: BTreeSet<_> = adopted.iter().map(|it| &it.id).collect();
+pub(super) fn make_room(workload: &mut Workload, adopted: &BTreeSet<InstanceId>) {
     workload.spares.retain(|id| !adopted.contains(id));
     let mut others: Vec<_> = workload
         .volume_holders()
-        .filter(|it| {
-            !it.is_abandoned && !adopted.contains(&it.id) && !workload.spares.contains(&it.id)
-        })
+        .filter(|it| !adopted.contains(&it.id) && !workload.spares.contains(&it.id))
         .collect();
     others.sort_by_key(|it| (it.phase == Phase::Idle, it.staged));
     let wanted = workload.spec().job().map_or(workload.count(), |_| 1);
@@ -109,18 +141,20 @@ struct Adopter<'a> {
     agents: &'a Agents,
     restored: &'a Restored,
     workload: &'a Workload,
-    /// The volumes that the state has.
-    known: BTreeSet<&'a VolumeId>,
+    store: &'a Store,
     now: Timestamp,
 }
 
 impl Adopter<'_> {
-    /// Describes an unknown volume, if it is a copy of one that any version of the workload has from its group.
-    fn copy(&self, id: &VolumeId) -> Option<(VolumeId, NewCopy)> {
-        let (agent, name) = (&self.restored.volumes.get(id)?.agent, &self.workload.name);
-        let mut tasks = self.workload.revisions.values().map(|it| &it.spec.task);
-        let copy = tasks.find_map(|it| NewCopy::unknown(self.agents, agent, id, (name, it)))?;
-        Some((id.clone(), copy))
+    /// Names the volume of an unknown copy, if its ID is that of one that any version of the workload has from its group.
+    fn of_group(&self, id: &VolumeId) -> Option<(VolumeId, VolumeName)> {
+        self.agents.get(&self.restored.volumes.get(id)?.agent)?;
+        let versions = self.workload.revisions.values();
+        let mounts = versions.flat_map(|it| it.spec.task.group_volumes());
+        let mut names =
+            mounts.filter_map(|it| VolumeName::in_group_of(&self.workload.name, it.name));
+        let name = names.find(|it| id.as_str().starts_with(&it.copy_prefix()))?;
+        Some((id.clone(), name))
     }
 
     /// Returns an instance for each unknown task of the workload that the request describes.
@@ -267,7 +301,7 @@ impl Adopter<'_> {
         let group_volumes = group_volumes.ok_or_else(|| differs("other volumes"))?;
         if group_volumes
             .iter()
-            .any(|id| !self.known.contains(id) && self.copy(id).is_none())
+            .any(|id| self.store.copy(id.as_str()).is_none() && self.of_group(id).is_none())
         {
             return Err(differs("other volumes"));
         }
@@ -292,7 +326,7 @@ impl Adopter<'_> {
             health: vec![Health::default(); service.map_or(0, |it| it.health_checks.len())],
             ready: vec![false; service.map_or(0, |it| it.readiness_checks.len())],
             containers,
-            ..self.instance(id, revision, agent)?
+            ..self.instance(&id, revision, agent)?
         })
     }
 
@@ -317,7 +351,7 @@ impl Adopter<'_> {
     }
 
     /// Returns an idle instance with these volumes.
-    fn volumes(&self, id: InstanceId, ids: &[VolumeId]) -> Result<Instance, String> {
+    fn volumes(&self, id: &InstanceId, ids: &[VolumeId]) -> Result<Instance, String> {
         if let Some((task, _)) = self.restored.tasks_of(&self.workload.name).next() {
             return Err(format!("first adopt or end its task {task}"));
         }
@@ -332,9 +366,6 @@ impl Adopter<'_> {
         let fits = ids.len() == paths.len() && volumes.keys().eq(paths.iter().copied());
         match agents.pop_first() {
             Some(agent) if fits && agents.is_empty() => Ok(Instance {
-                task_id: format!("{id}._app.1").into(),
-                launches: 1,
-                phase: Phase::Idle,
                 volumes,
                 ..self.instance(id, self.workload.serving(), agent)?
             }),
@@ -346,21 +377,15 @@ impl Adopter<'_> {
 
     fn instance(
         &self,
-        id: InstanceId,
+        id: &InstanceId,
         revision: &Revision,
         agent: &AgentId,
     ) -> Result<Instance, String> {
         let known = self.agents.get(agent);
         let unlisted = || format!("the master does not list the agent {agent}");
         Ok(Instance {
-            id,
-            version: revision.version,
-            config: revision.config,
             agent: Arc::clone(&known.ok_or_else(unlisted)?.agent),
-            has_data: true,
-            created: self.now,
-            staged: self.now,
-            ..Instance::default()
+            ..Instance::idle(id, revision, 1, self.now)
         })
     }
 }

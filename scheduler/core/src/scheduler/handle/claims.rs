@@ -8,18 +8,19 @@ use std::time::Duration;
 use model::claims::{AgentSet, Claim, ClaimReport};
 use model::{AgentId, Quantities, Role, Scalar};
 
+use super::destinations::Cargo;
 use super::launches::check_reach;
 use crate::placement::{Placing, has_disks, has_fixed_ports, scalars, shortage, volume_of};
 use crate::plan::{Launch, Plan, on_volumes};
 use crate::scheduler::parts::claims::{ON_VOLUMES, WorkloadClaims};
 use crate::scheduler::parts::{
-    Agents, Failures, KnownAgent, ListState, OpenClaims, Ports, Routers, Settings, Store, Volumes,
+    Agents, Failures, KnownAgent, ListState, OpenClaims, Ports, Routers, Settings, Store,
 };
-use crate::scheduler::situation::fit::{Fit, growth};
-use crate::scheduler::situation::site;
+use crate::scheduler::situation::fit::Fit;
+use crate::scheduler::situation::pinning;
 use crate::spec::{HostPort, Operator, Resources, Task};
-use crate::state::{Agent, Obstacle, Revision};
-use crate::{InstanceId, Name, Timestamp};
+use crate::state::{Agent, Obstacle, Owner, Revision};
+use crate::{Name, Timestamp};
 
 /// Time for which a launch waits for ordinary offers. The master keeps the place of an ended task for longer.
 const CLAIM_DELAY: Duration = Duration::from_secs(1);
@@ -96,7 +97,7 @@ impl Claimer<'_> {
         let mut placing =
             Placing::new(workload, revision, |it| agents.is_draining(it), &reputation);
         let is_sound = |agent: &AgentId| reputation(agent).failures == 0;
-        let only = site::agents_for(self.store, agents, workload, task, is_sound);
+        let only = pinning::agents_for(self.store, agents, workload, task, is_sound);
         placing.constraints.confine(only);
         let able: Vec<_> = agents
             .all_usable()
@@ -124,7 +125,7 @@ impl Claimer<'_> {
 
         let mut claim = self.claim(needs_of(task), count, launches == 0 || plan.is_delayed);
         // The first launch creates the group's volumes, and so decides about the agent of the others.
-        let missing = site::missing_megabytes(self.store, &workload.name, task);
+        let missing = pinning::missing_megabytes(self.store, &workload.name, task);
         if missing > 0.0 {
             claim.needs += &[("disk", Scalar::round(missing))]
                 .into_iter()
@@ -186,7 +187,10 @@ impl Claimer<'_> {
         let (workload, task) = (self.fit.workload, &revision.spec.task);
         let mut instances: Vec<_> = on_volumes(workload, &plan.launch).collect();
         if revision.spec.job().is_some() {
-            instances.retain(|it| self.fit.agents.volume_obstacle(it).is_none());
+            instances.retain(|it| {
+                let mut copies = self.store.own_copies(&workload.name, it);
+                copies.all(|(_, copy)| self.fit.agents.volume_obstacle(copy).is_none())
+            });
         }
         let is_deferred = instances.is_empty() || plan.is_delayed;
         if instances.is_empty() {
@@ -195,7 +199,7 @@ impl Claimer<'_> {
         }
         let growth = instances
             .iter()
-            .map(|it| growth(workload, it, task))
+            .map(|it| self.fit.growth(it, task))
             .reduce(Resources::max)?;
         let agents: BTreeSet<_> = instances.iter().map(|it| it.agent.id.clone()).collect();
         let mut claim = self.claim(quantities(growth, task), agents.len(), is_deferred);
@@ -250,19 +254,20 @@ pub(crate) fn for_discarded(store: &Store, agents: &Agents, role: &Role) -> Opti
     Some(claim)
 }
 
-/// Returns a claim for each move that waits for room on its destination, by the ID of its instance.
-pub(crate) fn for_moves(
-    store: &Store,
-    volumes: &Volumes,
-    settings: &Settings,
-) -> Vec<(InstanceId, Claim)> {
-    let moving = store.instances_of(volumes.preparing()).into_iter();
-    let claims = moving.filter_map(|(workload, instance)| {
-        let (to, task) = (instance.awaited_destination()?, &workload.spec().task);
-        let mut claim = Claim::new(settings.role_of(store, &workload.name), needs_of(task));
-        (claim.agents, claim.urgent) = (AgentSet::Only([to.clone()].into()), true);
-        accepts_unreserved(task).then(|| (instance.id.clone(), claim))
-    });
+/// Returns a claim for each instance or group's volume that waits for room on the destination of its move, by its name.
+pub(crate) fn for_moves(store: &Store, settings: &Settings) -> Vec<(String, Claim)> {
+    let waiting = Cargo::all(store, settings).into_iter();
+    let claims = waiting
+        .filter(|it| accepts_unreserved(&it.needs))
+        .map(|cargo| {
+            let mut claim = Claim::new(cargo.role, needs_of(&cargo.needs));
+            (claim.agents, claim.urgent) = (AgentSet::Only([cargo.to].into()), true);
+            let key = match cargo.name.owner {
+                Owner::Instance(_, id) => id.to_string(),
+                Owner::Group(_) => cargo.name.to_string(),
+            };
+            (key, claim)
+        });
     claims.collect()
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{rollouts, runs, stops};
+use super::{rollouts, runs, stops, volume_requests};
 use crate::event::Event;
 use crate::plan::StopReason;
 use crate::scheduler::Turn;
@@ -23,6 +23,9 @@ pub(crate) fn apply(store: &mut Store, mut edits: Edits, turn: &mut Turn<'_, '_>
         if let Some(workload) = store.edit(&name) {
             renew_serving(workload, revision);
         }
+    }
+    for group in &edits.wiped_groups {
+        volume_requests::destroy_in_group(store, group);
     }
     let names: Vec<_> = edits.workloads.keys().cloned().collect();
     for (name, next) in edits.workloads {
@@ -140,6 +143,9 @@ fn remove(store: &mut Store, name: &Name, destroys_volumes: bool, turn: &mut Tur
     workload.runs.active.clear();
     workload.finished.clear();
     let workload = workload.clone();
+    if destroys_volumes {
+        volume_requests::destroy_former_copies(store, name);
+    }
     for instance in workload.instances.values() {
         let wipes =
             (destroys_volumes && !instance.volumes.is_empty()) || instance.has_only_placeholder();

@@ -172,7 +172,7 @@ pub(super) fn end(
         if let Some(workload) = store.edit(&action.name) {
             workload.deployment = None;
             // A workload without volumes gets this event when it is dropped.
-            if workload.is_removed && workload.has_volumes() {
+            if workload.is_removed && store.has_own_volumes(&action.name) {
                 turn.publish(Event::Terminated(action.name.clone()));
             }
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use messages::v1::TaskState;
 use model::task_state::TaskStateExt as _;
 
-use super::{group_volumes, runs};
+use super::{runs, volume_mounts};
 use crate::Timestamp;
 use crate::plan::{STABLE_UPTIME, delay_after_end};
 use crate::scheduler::Turn;
@@ -13,7 +13,7 @@ use crate::scheduler::parts::{Failures, Store};
 use crate::scheduler::update::{LaunchStage, TerminalUpdate};
 use crate::spec::{Job, Restart};
 use crate::state::{
-    Failure, FinishedInstance, FinishedRun, Goal, Instance, Phase, RunResult, Runs, Workload,
+    Failure, FinishedInstance, FinishedRun, Goal, Instance, Owner, Phase, RunResult, Runs, Workload,
 };
 
 /// Time after which a run is launched again that has met a full disk.
@@ -115,12 +115,15 @@ impl<'a> TaskEnd<'a> {
     pub(crate) fn record(self, store: &mut Store, turn: &mut Turn<'_, '_>) {
         let (name, instance) = (&self.workload.name, self.instance);
         let idle = store.put_instance(name, self.idle_instance());
-        if idle.volumes.is_empty() {
-            store.remove_instance(name, &idle);
-        }
         if self.has_not_started() {
-            group_volumes::task_not_started(store, self.workload, instance);
+            volume_mounts::task_not_started(store, instance);
+        } else {
+            volume_mounts::task_ended(store, instance, turn.now);
         }
+        store.settle(
+            &Owner::Instance(name.clone(), instance.id.clone()),
+            turn.now,
+        );
         turn.publish_task(name, idle, self.update.state, self.update.message.clone());
         let Some(workload) = store.edit(name) else {
             return;
@@ -151,10 +154,6 @@ impl<'a> TaskEnd<'a> {
     fn idle_instance(&self) -> Instance {
         let mut idle = self.instance.clone();
         (idle.phase, idle.unreachable_since) = (Phase::Idle, None);
-        // A new volume that certainly no task has seen need not bind its instance to this agent.
-        if self.has_not_started() && !idle.has_data {
-            idle.goal = Goal::Wipe;
-        }
         idle.has_data |= self.cause == EndCause::Finished;
         idle
     }

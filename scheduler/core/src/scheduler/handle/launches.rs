@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use messages::v1::TaskState;
 
-use super::{group_volumes, restore};
+use super::{restore, volume_mounts};
 use crate::placement::{
     Allotment, Room, TaskParts, Variables, member_variables, task_group, task_info, variable_name,
 };
@@ -17,7 +17,7 @@ use crate::spec::{PodContainer, Spec, variable_prefix};
 use crate::state::{
     Agent, ContainerTask, Health, Instance, Revision, Run, Shortage, Workload, authority,
 };
-use crate::{Name, Timestamp, VolumeId, proxy};
+use crate::{Name, Timestamp, proxy};
 
 pub(crate) struct Launcher<'a> {
     pub(super) store: &'a mut Store,
@@ -57,13 +57,21 @@ impl<'a> Launcher<'a> {
         turn: &mut Turn<'_, '_>,
     ) -> Result<(), Shortage> {
         self.check_reach(name, &revision.spec, &room.agent)?;
-        let allotment = self.take(name, &revision.spec, &BTreeMap::new(), room, turn)?;
-        let mut instance = Instance::default();
+        let allotment = volume_mounts::take(
+            self.store,
+            (name, &revision.spec),
+            &BTreeMap::new(),
+            room,
+            turn,
+        )?;
+        let displaced = (revision.spec.task.has_persistent_volumes())
+            .then(|| volume_mounts::displaced_instance(self.store, name));
+        let mut instance = displaced.flatten().unwrap_or_default();
         if let Launch::Run(number) = launch {
             instance.run = Some(*number);
         }
         // Any other instance is a single attempt, and takes the ID of its task.
-        if instance.run.is_none() || !allotment.volumes.is_empty() {
+        if instance.launches == 0 && (instance.run.is_none() || !allotment.volumes.is_empty()) {
             instance.id = self.store.new_instance_id(name, turn);
         }
         instance.created = turn.now;
@@ -84,7 +92,13 @@ impl<'a> Launcher<'a> {
         if room.grow(&revision.spec.task, &instance.volumes)? {
             return Ok(Relaunch::VolumesGrown);
         }
-        let allotment = self.take(name, &revision.spec, &instance.volumes, room, turn)?;
+        let allotment = volume_mounts::take(
+            self.store,
+            (name, &revision.spec),
+            &instance.volumes,
+            room,
+            turn,
+        )?;
         let oldest = self
             .store
             .workload(name)
@@ -95,22 +109,6 @@ impl<'a> Launcher<'a> {
         };
         self.launch(name, revision, &instance, allotment, room, turn);
         Ok(Relaunch::Launched)
-    }
-
-    /// Takes what a task needs from an offer. `own` are the volumes that its instance has already.
-    fn take(
-        &mut self,
-        name: &Name,
-        spec: &Spec,
-        own: &BTreeMap<String, VolumeId>,
-        room: &mut Room,
-        turn: &mut Turn<'_, '_>,
-    ) -> Result<Allotment, Shortage> {
-        if spec.task.has_group_volumes() {
-            group_volumes::take(self.store, (name, spec), own, room, turn)
-        } else {
-            room.take(spec, own, turn.env)
-        }
     }
 
     /// Launches the next task of the instance `before`, with resources that were taken from `room`.
@@ -145,8 +143,6 @@ impl<'a> Launcher<'a> {
             (None, Some(first)) => first.task_id.clone(),
             (None, None) => format!("{}._app.{launches}", before.id).into(),
         };
-        let mut disks = before.disks.clone();
-        disks.extend(allotment.disks);
         let service = revision.spec.service();
         let instance = Instance {
             id: if before.id.as_str().is_empty() {
@@ -162,10 +158,8 @@ impl<'a> Launcher<'a> {
             ports: allotment.ports,
             volumes: allotment.volumes,
             group_volumes: allotment.group_volumes,
-            disks,
             reserved: allotment.reserved,
-            volume_move: before.volume_move.clone(),
-            // Its volumes exist, so an earlier task may have run even if nobody has heard of it.
+            // An earlier task may have run even if nobody has heard of it.
             has_data: before.launches > 0,
             awaits_start: before.launches > 0 && run.is_some(),
             created: before.created,
@@ -176,6 +170,7 @@ impl<'a> Launcher<'a> {
             containers,
             ..Instance::default()
         };
+        volume_mounts::task_launched(self.store, name, &instance, &allotment.disks, turn.now);
         let parts = TaskParts {
             name,
             revision,

@@ -1,12 +1,9 @@
 //! Adds to the records of earlier releases what those did not store.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::resources::Resource;
-
 use crate::placement::disk_of;
-use crate::scheduler::parts::{Agents, Store, Volumes};
+use crate::scheduler::parts::{Agents, Store};
 use crate::state::{Deployment, Instance, Outcome, Phase, Stage, State, Workload};
 
 /// Gives versions the outcomes that only their deployments had before format 5.
@@ -65,17 +62,16 @@ pub(crate) fn add_agent_ports(store: &mut Store, agents: &mut Agents) {
 }
 
 /// Takes the disks of volumes from the list of agents.
-pub(crate) fn add_disks(store: &mut Store, agents: &Agents, volumes: &Volumes) {
-    for (workload, instance) in store.instances_of(volumes.without_disks()) {
-        let disk = |resource: &Resource| {
-            let mut ids = instance.volumes.values();
-            let id = ids.find(|id| resource.persistence_id() == Some(id.as_str()))?;
-            Some((id.clone(), disk_of(&resource.to_proto())?))
-        };
-        let agent = agents.get(&instance.agent.id).into_iter();
-        let disks: BTreeMap<_, _> = agent.flat_map(|it| it.total()).filter_map(disk).collect();
-        if instance.keeps_volumes() && instance.disks.is_empty() && !disks.is_empty() {
-            store.edit_instance(&workload.name, &instance.id, |it| it.disks = disks);
-        }
+pub(crate) fn add_disks(store: &mut Store, agents: &Agents) {
+    for copy in store
+        .volumes_without_disks()
+        .iter()
+        .filter_map(|it| it.current())
+    {
+        let resource = agents
+            .get(&copy.agent.id)
+            .and_then(|it| it.volume(&copy.id));
+        let disk = resource.and_then(|it| disk_of(&it.to_proto()));
+        store.edit_copy(&copy.id, |it| it.disk = disk);
     }
 }

@@ -17,7 +17,7 @@ use crate::scheduler::parts::{
     Agents, Demand, Failures, KnownAgent, LaunchQueue, ListState, Settings,
 };
 use crate::scheduler::situation::fit::LIST_AGE;
-use crate::scheduler::situation::site;
+use crate::scheduler::situation::pinning;
 use crate::scheduler::{Effect, Timer, Turn};
 use crate::spec::Task;
 use crate::state::{Shortage, State, Workload};
@@ -161,7 +161,7 @@ impl<'a> RoleOffers<'a> {
             retry_at(turn.now + LIST_DELAY, turn);
         } else {
             let is_sound = |agent: &AgentId| reputation(agent).failures == 0;
-            let only = site::agents_for(store, self.agents, workload, task, is_sound);
+            let only = pinning::agents_for(store, self.agents, workload, task, is_sound);
             placing.constraints.confine(only);
             self.avoid_broken_agents(&mut placing, failures, workload, turn);
             self.spread(launcher, &mut placing, name, demand, turn);
@@ -187,7 +187,7 @@ impl<'a> RoleOffers<'a> {
             ListState::Available => Some(self.agents.listed() + LIST_AGE) < since,
             ListState::Refused => false,
         };
-        is_old && task.has_group_volumes() && state.site(workload, task).is_none()
+        is_old && task.has_group_volumes() && state.pinned_by(workload, task).is_none()
     }
 
     /// Keeps a job off broken agents for a while. On a full cluster only those have room, so it would never claim any.

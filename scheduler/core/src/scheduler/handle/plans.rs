@@ -98,7 +98,7 @@ pub(crate) fn drop_if_terminated(
     let workload = store.workloads.get(name).cloned();
     if let Some(workload) = workload.filter(|it| it.is_removed && it.deployment.is_none()) {
         store.release_service_ports(name);
-        if workload.instances.is_empty() {
+        if workload.instances.is_empty() && store.own_volumes(name).next().is_none() {
             store.drop_workload(name);
             queue.forget(name);
             turn.timers.set(Timer::Plan(name.clone()), None);

@@ -1,10 +1,8 @@
 //! Sends kills and status requests to the master, and repeats them, since any call or update may be lost.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::plan::on_volumes;
-use crate::scheduler::parts::{Agents, LaunchQueue, ListState, Session, Store};
+use crate::scheduler::parts::{Session, Store};
 use crate::scheduler::{Effect, TaskRef, Timer, Turn};
 use crate::{Name, Timestamp};
 
@@ -66,25 +64,4 @@ pub(crate) fn ask_about_all(store: &Store, turn: &mut Turn<'_, '_>) {
     turn.timers.set(Timer::ReconcileAll, turn.now + INTERVAL);
     turn.reconcile(store.task_refs());
     turn.reconcile_all();
-}
-
-/// Asks what has become of the unlisted agents on whose volumes instances wait to start. Mesos has no call for that, but
-/// its answer about a task that has never existed is the state of the agent.
-pub(crate) fn ask_about_missing_agents(
-    store: &Store,
-    agents: &Agents,
-    queue: &LaunchQueue,
-    turn: &mut Turn<'_, '_>,
-) {
-    let missing: BTreeSet<_> = (queue.iter())
-        .filter_map(|(name, it)| {
-            let workload = store.workloads.get(name)?;
-            let site = store.site(workload, &it.revision.spec.task);
-            Some(on_volumes(workload, &it.launches).chain(site))
-        })
-        .flat_map(|instances| instances.map(|it| &it.agent.id))
-        .filter(|id| agents.list_state() != ListState::Available || agents.get(id).is_none())
-        .collect();
-    let question = |id| TaskRef::new(&format!("agent.{id}").into(), id);
-    turn.reconcile(missing.into_iter().map(question).collect());
 }

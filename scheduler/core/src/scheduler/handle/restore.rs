@@ -11,13 +11,16 @@ use messages::v1::TaskState;
 use messages::v1::task_status::Reason;
 use model::{AgentId, TaskId};
 
+use super::{volume_mounts, volume_moves};
 use crate::Timestamp;
 use crate::event::Event;
 use crate::scheduler::parts::{Agents, KnownAgent, LaunchQueue, Presence, Session, Store};
 use crate::scheduler::update::{LaunchStage, Update};
 use crate::scheduler::{TaskRef, Turn};
 use crate::spec::{PLACEHOLDER_PATH, Service};
-use crate::state::{Instance, Obstacle, Restored, UnknownVolume, Workload, instance_of};
+use crate::state::{
+    Instance, Obstacle, Restored, UnknownVolume, VolumeName, Workload, instance_of,
+};
 
 /// Time for which unknown tasks and volumes are looked for, since their agents may be away at first.
 const SEARCH_TIME: Duration = Duration::from_secs(24 * 3600);
@@ -54,7 +57,12 @@ pub(crate) fn check_before_offers(
 pub(super) fn look_for_unknown_tasks(store: &mut Store, turn: &mut Turn<'_, '_>) {
     // `until` is unset only at the start of a search, so moves that begin later are kept.
     if store.restored.as_ref().is_some_and(|it| it.until.is_none()) {
-        super::volume_moves::forget_all(store);
+        volume_moves::forget_all(store);
+        // A task that was only launched at the time of this state has probably run since.
+        for (workload, instance) in store.instances_of(store.workloads.keys()) {
+            store.edit_instance(&workload.name, &instance.id, Instance::mark_started);
+            volume_mounts::task_started(store, &instance);
+        }
     }
     if let Some(restored) = store.restored_mut() {
         restored.until.get_or_insert(turn.now + SEARCH_TIME);
@@ -128,10 +136,6 @@ fn begin(store: &mut Store, turn: &mut Turn<'_, '_>) {
     let mut restored = store.restored.as_deref().cloned().unwrap_or_default();
     (restored.until, restored.absent) = (None, None);
     store.set_restored(Some(restored));
-    // A task that was only launched at the time of this state has probably run since.
-    for (workload, instance) in store.instances_of(store.workloads.keys()) {
-        store.edit_instance(&workload.name, &instance.id, Instance::mark_started);
-    }
     look_for_unknown_tasks(store, turn);
 }
 
@@ -226,7 +230,8 @@ pub(super) fn holds_up(store: &Store, service: &Workload) -> bool {
 pub(super) fn abandon(restored: &mut Restored, agents: &Agents, service: &Workload) {
     let paths = service.spec().task.volume_paths();
     let shared = service.spec().task.group_volumes();
-    let copies = shared.filter_map(|it| restored.copy_for(&service.name.keeper_of(it.name)?));
+    let copies = shared
+        .filter_map(|it| restored.copy_for(&VolumeName::in_group_of(&service.name, it.name)?));
     let own = restored
         .volumes
         .values()

@@ -9,14 +9,15 @@ use std::sync::Arc;
 use messages::v1::TaskState;
 
 use super::ends::TaskEnd;
-use super::{Deployer, group_volumes, restore};
+use super::volume_requests::Loss;
+use super::{Deployer, restore};
 use crate::event::Event;
-use crate::plan::{StopReason, on_volumes};
+use crate::plan::StopReason;
 use crate::request::{Accepted, AfterKill, Answer, Change, Refusal};
 use crate::scheduler::Turn;
-use crate::scheduler::parts::{Agents, LaunchQueue, ListState, Store};
+use crate::scheduler::parts::{Agents, LaunchQueue, Store};
 use crate::state::{Goal, Instance, Phase, Workload};
-use crate::{Name, Timestamp, VolumeId};
+use crate::{Name, Timestamp};
 
 /// Marks an instance as being killed. `reconciliation.rs` sends the kill when it is due.
 pub(crate) fn stop(
@@ -60,19 +61,6 @@ pub(crate) fn give_up(
     }
     let message = format!("the agent on {} is unreachable", instance.agent.host);
     TaskEnd::inferred(workload, instance, TaskState::TaskUnreachable, message).record(store, turn);
-}
-
-/// Lets another instance take the place of one whose agent is away. Its volumes stay listed.
-pub(crate) fn abandon(
-    store: &mut Store,
-    workload: &Workload,
-    instance: &Instance,
-    turn: &mut Turn<'_, '_>,
-) {
-    if instance.phase == Phase::Unreachable {
-        give_up(store, workload, instance, turn);
-    }
-    store.edit_instance(&workload.name, &instance.id, |it| it.is_abandoned = true);
 }
 
 /// Kills the tasks or instances with these IDs. Scaling their services down is a deployment, which may be refused.
@@ -143,60 +131,33 @@ pub(crate) fn unblock(
     let workload = store.workloads.get(name).cloned();
     let workload = workload.ok_or_else(|| Refusal::UnknownWorkload(name.clone()))?;
     if restore::holds_up(store, &workload) {
-        let sharers = store
+        let consumers = store
             .connected(&workload)
             .into_iter()
             .filter(|it| it.name != *name);
-        // A sharer goes on waiting for unknown tasks and volumes of its own.
+        // A consumer goes on waiting for unknown tasks and volumes of its own.
         let waits_for_more = |it: &Workload| {
             let restored = store.restored_for(&it.name);
             restored.is_some_and(|restored| restored.tasks_of(&it.name).next().is_some())
                 || !it.spec().task.needs_placeholder()
         };
-        let sharers: Vec<_> = sharers
+        let consumers: Vec<_> = consumers
             .filter(|it| !it.is_removed && !waits_for_more(it))
             .map(|it| it.name.clone())
             .collect();
         if let Some(restored) = store.restored_mut() {
             restore::abandon(restored, agents, &workload);
             if restored.abandoned.contains(name) {
-                restored.abandoned.extend(sharers);
+                restored.abandoned.extend(consumers);
             }
         }
         return Ok(());
     }
-    let launches = queue.get(name).map_or(&[][..], |it| &it.launches);
-    let lacks_list = agents.list_state() == ListState::Refused;
-    let stuck: Vec<_> = on_volumes(&workload, launches)
-        .filter(|it| lacks_list || agents.volume_obstacle(it).is_some())
-        .chain(workload.tasks().filter(|it| it.phase == Phase::Unreachable))
-        .collect();
-    for instance in &stuck {
-        abandon(store, &workload, instance, turn);
-    }
-    let has_shared = group_volumes::abandon(store, agents, &workload, &stuck, turn);
-    if stuck.is_empty() && !has_shared {
+    let loss = Loss::of(store, agents, queue, &workload);
+    if loss.is_empty() {
         let message = format!("'{name}' has no instance whose agent is away");
         return Err(Refusal::Conflict(message));
     }
-    Ok(())
-}
-
-/// Wipes the instance that has this volume, unless the instance is in use.
-pub(crate) fn destroy_volume(
-    store: &mut Store,
-    id: &VolumeId,
-    turn: &mut Turn<'_, '_>,
-) -> Result<(), Refusal> {
-    let (workload, instance) = store.find_volume(id)?;
-    if let Some(user) = store.user_of(&workload, &instance) {
-        let name = &user.name;
-        let message = match user.spec().job() {
-            Some(_) => format!("a run of '{name}' needs this volume: wait for its end, or kill it"),
-            None => format!("'{name}' uses this volume: `mesos scale {name} 0` stops it"),
-        };
-        return Err(Refusal::Conflict(message));
-    }
-    stop(store, &workload, &instance, &StopReason::Wiped, turn);
+    loss.accept(store, turn);
     Ok(())
 }

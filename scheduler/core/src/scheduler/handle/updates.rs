@@ -5,10 +5,10 @@ use std::time::Duration;
 use messages::v1::TaskState;
 
 use super::ends::TaskEnd;
-use super::{group_volumes, health, pods, probes, restore};
+use super::{health, pods, probes, restore, volume_mounts};
 use crate::Timestamp;
 use crate::event::Event;
-use crate::scheduler::parts::{Agents, Failures, Session, Store, Volumes};
+use crate::scheduler::parts::{Agents, Failures, Session, Store};
 use crate::scheduler::update::{LaunchStage, Update};
 use crate::scheduler::{Effect, TaskRef, Turn};
 use crate::spec::{Restart, Service};
@@ -67,7 +67,7 @@ pub(crate) fn received(
 
     if let TaskState::TaskStarting | TaskState::TaskRunning | TaskState::TaskFinished = update.state
     {
-        group_volumes::task_started(store, &workload, &old);
+        volume_mounts::task_started(store, &old);
     }
 
     let (spec, mut new) = (workload.spec_of(&old), Instance::clone(&old));
@@ -147,20 +147,10 @@ fn kill_stray(update: &Update, turn: &mut Turn<'_, '_>) {
 }
 
 /// Records what an update says about the task's agent.
-pub(crate) fn note_lost_agent(
-    store: &Store,
-    agents: &mut Agents,
-    volumes: &mut Volumes,
-    update: &Update,
-    now: Timestamp,
-) {
-    let is_gone = update.state == TaskState::TaskGoneByOperator;
-    let is_lost = is_gone || update.state == TaskState::TaskUnreachable;
-    if is_lost && let Some(agent) = &update.agent_id {
+pub(crate) fn note_lost_agent(agents: &mut Agents, update: &Update) {
+    if let TaskState::TaskGoneByOperator | TaskState::TaskUnreachable = update.state
+        && let Some(agent) = &update.agent_id
+    {
         agents.record_loss(agent);
-        // The next list tells whether the agent's volumes have appeared under a new ID.
-        if is_gone && volumes.record_gone(agent, store) {
-            agents.expire_list(now);
-        }
     }
 }

@@ -1,7 +1,6 @@
-//! The life of persistent volumes beyond their tasks: where they are, and when they are gone.
+//! The life of copies beyond their tasks: where they are, and when they are gone.
 //!
-//! The master's list of agents says where each volume is. If the scheduler may not read it, offers
-//! do.
+//! The master's list of agents says where each copy is. If the scheduler may not read it, offers do.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,21 +10,20 @@ use messages::v1::TaskState;
 use model::resources::Resource;
 
 use super::ends::TaskEnd;
-use super::stops;
+use super::volume_requests::{abandon, tasks_on};
 use crate::placement::{Room, volume_of};
-use crate::plan::StopReason;
 use crate::scheduler::Turn;
 use crate::scheduler::parts::volumes::excess;
 use crate::scheduler::parts::{Agents, ListState, Settings, Store, Volumes};
 use crate::spec::{PLACEHOLDER_PATH, Service};
-use crate::state::{Agent, DiscardedVolume, Goal, Instance, Phase, Workload};
+use crate::state::{Agent, CopyState, DiscardedVolume, Goal, Owner, Phase, Volume, VolumeCopy};
 use crate::{Name, Timestamp, VolumeId};
 
-/// Time for which a destroyed volume must stay away. The master shows the result of an operation
+/// Time for which a destroyed copy must stay away. The master shows the result of an operation
 /// before the agent has heard of it, and corrects that when the agent returns or is unreachable.
 const DESTROY_CONFIRMATION_TIME: Duration = Duration::from_secs(15 * 60);
 
-/// Time after which a discarded volume whose agent has not returned is left alone.
+/// Time after which a discarded copy whose agent has not returned is left alone.
 const ABSENT_AGENT_TIMEOUT: Duration = Duration::from_secs(30 * 24 * 3600);
 
 pub(crate) struct VolumeHandler<'a> {
@@ -35,65 +33,70 @@ pub(crate) struct VolumeHandler<'a> {
     pub(crate) settings: &'a Settings,
 }
 
-/// The volumes in a list of agents, or in a batch of offers.
+/// The copies in a list of agents, or in a batch of offers.
 #[derive(Default)]
 struct Sightings<'a> {
-    /// The agent of each volume, by the volume's ID.
-    volumes: BTreeMap<&'a str, &'a Arc<Agent>>,
-    /// The IDs of these volumes, and of those of which only a reservation is left.
+    /// The agent of each copy, by the copy's ID.
+    copies: BTreeMap<&'a str, &'a Arc<Agent>>,
+    /// The IDs of these copies, and of those of which only a reservation is left.
     traces: BTreeSet<&'a str>,
 }
 
 impl VolumeHandler<'_> {
-    /// Follows unused volumes to their agents in a new list, and gives up those that are lost or were never created.
+    /// Follows copies to their agents in a new list, and gives up those that were never created.
     pub(crate) fn agents_listed(&mut self, turn: &mut Turn<'_, '_>) {
-        let (agents, gone) = (self.agents, self.volumes.take_gone_agents());
-        let present = || (agents.all_active()).filter(|it| !gone.contains(&it.agent.id));
-        let all = present().flat_map(|it| it.total().map(move |resource| (resource, &it.agent)));
+        let agents = self.agents;
+        let all = agents.all_active();
+        let all = all.flat_map(|it| it.total().map(move |resource| (resource, &it.agent)));
         let sightings = Sightings::of(all);
-        self.follow_volumes(&sightings, agents.listed(), turn);
-        for (workload, instance) in self.volumes.unused(self.store) {
-            // Its agent has returned under a new ID without the volumes, and no task was seen on them.
-            let was_never_created = !instance.has_data
-                && !workload.spec().service().is_some_and(Service::is_singleton)
-                && agents.listed() > instance.staged
-                && agents.was_replaced(&instance.agent)
-                && !self.store.is_mounted(&workload, &instance);
-            if (was_never_created || gone.contains(&instance.agent.id)) && !instance.is_abandoned {
-                stops::abandon(self.store, &workload, &instance, turn);
-            } else if self.is_dispensable(&workload, &instance)
-                && agents.lacks_volumes_of(&instance)
+        self.follow_copies(&sightings, agents.listed(), turn);
+        for (volume, copy) in self.dispensable_copies() {
+            let mut consumers = self.store.consumers(&volume.name).into_iter();
+            // A task that has never been heard of may still run under the agent's former ID.
+            let has_singleton = matches!(volume.name.owner, Owner::Instance(..))
+                && consumers.any(|it| it.spec().service().is_some_and(Service::is_singleton));
+            if agents.lacks(&copy) && self.store.is_at_rest(&volume) {
+                self.store
+                    .edit_copy(&copy.id, |it| it.state = CopyState::Discarded);
+                self.store.settle(&volume.name.owner, turn.now);
+            } else if copy.is_empty()
+                && !has_singleton
+                && agents.listed() > copy.since
+                && agents.was_replaced(&copy.agent)
             {
-                stops::stop(self.store, &workload, &instance, &StopReason::Wiped, turn);
+                // Its agent has returned under a new ID without it.
+                abandon(self.store, &volume.name, turn);
             }
         }
-        let listed = present().filter(|it| it.resources.is_some());
+        let listed = agents.all_active().filter(|it| it.resources.is_some());
         let listed: Vec<_> = listed.map(|it| &*it.agent).collect();
         self.review_discarded(&sightings, &listed, agents.listed());
     }
 
-    /// Follows unused volumes to the agents that offer them, destroys discarded ones, and releases excess reservations.
+    /// Follows copies to the agents that offer them, destroys discarded ones, and releases excess reservations.
     pub(crate) fn offered(&mut self, rooms: &mut [Room], turn: &mut Turn<'_, '_>) {
         let all = rooms.iter();
         let sightings =
             Sightings::of(all.flat_map(|it| it.bound().map(move |one| (one, &it.agent))));
-        self.follow_volumes(&sightings, turn.now + Duration::from_millis(1), turn);
+        self.follow_copies(&sightings, turn.now + Duration::from_millis(1), turn);
         if self.agents.list_state() == ListState::Refused {
             let offering: Vec<_> = rooms.iter().map(|room| &*room.agent).collect();
             self.review_discarded(&sightings, &offering, turn.now);
-            // An offer does not prove that a volume is missing, so it stays listed.
-            for (workload, instance) in self.volumes.unused(self.store) {
-                let role = self.settings.role_of(self.store, &workload.name);
+            // An offer does not prove that a copy is missing, so it stays listed.
+            for (volume, copy) in self.dispensable_copies() {
+                let role = self.settings.role_of_volume(self.store, &volume.name);
                 let is_absent = |room: &Room| {
-                    room.agent.id == instance.agent.id
+                    room.agent.id == copy.agent.id
                         && room.role == role
-                        && !instance.volumes.values().all(|id| room.has_volume(id))
+                        && !room.has_volume(&copy.id)
                 };
-                if self.was_never_used(&workload, &instance) && rooms.iter().any(is_absent) {
-                    stops::abandon(self.store, &workload, &instance, turn);
+                if copy.is_empty() && self.store.is_at_rest(&volume) && rooms.iter().any(is_absent)
+                {
+                    abandon(self.store, &volume.name, turn);
                 }
             }
         }
+        discard_unused(self.store, self.volumes, turn.now);
         for room in rooms.iter_mut() {
             let ids = room.bound().filter_map(volume_of).map(VolumeId::from);
             for id in ids.collect::<BTreeSet<_>>() {
@@ -102,22 +105,37 @@ impl VolumeHandler<'_> {
                     (volume.since, volume.is_requested) = (turn.now, true);
                     volume.agent.clone_from(&room.agent.id);
                     self.volumes.stop_seeking(&id);
+                } else if (self.store.copy(id.as_str()))
+                    .is_some_and(|(_, it)| !it.is_current() && it.successor().is_some())
+                {
+                    // No offers are requested for this, since the agent of an old copy may stay drained.
+                    room.release_all(&id);
                 }
             }
         }
         self.release_excess(rooms);
-        self.release_old_copies(rooms);
     }
 
-    /// Returns whether an instance's only launch has ended without a sign of its start, so that its volumes may not exist.
-    fn was_never_used(&self, workload: &Workload, instance: &Instance) -> bool {
-        !instance.has_data && !instance.is_abandoned && self.store.is_at_rest(workload, instance)
+    /// Returns the current copies with which no data is lost, unless a reachable task has them.
+    fn dispensable_copies(&self) -> Vec<(Arc<Volume>, VolumeCopy)> {
+        let is_dispensable = |volume: &Volume, copy: &VolumeCopy| {
+            (copy.is_empty() || volume.name.is_placeholder())
+                && match volume.name.owner {
+                    Owner::Group(_) => self.store.is_at_rest(volume),
+                    Owner::Instance(..) => !self.has_reachable_task(volume, copy),
+                }
+        };
+        let all = self.store.volumes.values();
+        all.filter_map(|volume| {
+            let copy = volume.current().filter(|it| is_dispensable(volume, it))?;
+            Some((Arc::clone(volume), copy.clone()))
+        })
+        .collect()
     }
 
-    /// Returns whether no data is lost with an instance's volumes.
-    fn is_dispensable(&self, workload: &Workload, instance: &Instance) -> bool {
-        self.was_never_used(workload, instance)
-            || (instance.phase == Phase::Idle && instance.has_only_placeholder())
+    fn has_reachable_task(&self, volume: &Volume, copy: &VolumeCopy) -> bool {
+        let mut tasks = self.store.tasks_on(&volume.name, &copy.id).into_iter();
+        tasks.any(|(_, it)| it.phase != Phase::Unreachable)
     }
 
     /// Discards the placeholders that a restored state doesn't know, once no task has them. That frees their reservations.
@@ -129,8 +147,7 @@ impl VolumeHandler<'_> {
             let is_unused =
                 volume.path == PLACEHOLDER_PATH && self.agents.shows_unused(&volume.agent, id);
             if let Some(known) = self.agents.get(&volume.agent).filter(|_| is_unused) {
-                let ids = [(volume.path.clone(), id.clone())].into();
-                discard(self.store, self.volumes, &known.agent, &ids, now);
+                list_for_destruction(self.store, self.volumes, id, &known.agent, now);
                 if let Some(restored) = self.store.restored_mut() {
                     restored.volumes.remove(id);
                 }
@@ -138,50 +155,83 @@ impl VolumeHandler<'_> {
         }
     }
 
-    /// Moves instances to the agents that had their volumes at `time`.
-    fn follow_volumes(&mut self, seen: &Sightings<'_>, time: Timestamp, turn: &mut Turn<'_, '_>) {
-        for (workload, instance) in self.volumes.unused(self.store) {
-            let Some(agent) = seen.agent_of(&instance).filter(|_| time > instance.staged) else {
+    /// Records the agents that had copies at `time`, and takes abandoned copies back that have returned.
+    fn follow_copies(&mut self, seen: &Sightings<'_>, time: Timestamp, turn: &mut Turn<'_, '_>) {
+        let mut owners = BTreeSet::new();
+        for (id, agent) in &seen.copies {
+            let Some((volume, copy)) = self.store.copy(id).filter(|(_, it)| time > it.since) else {
                 continue;
             };
             // A copy of a machine's disk has volumes with the same IDs. The original has the newer data.
-            if agent.host != instance.agent.host && self.agents.may_have_volumes_of(&instance) {
+            if agent.host != copy.agent.host && self.agents.may_have(&copy) {
                 continue;
             }
-            // The master offers a group's volume also while a task that was given up still runs on it.
-            let is_free = |id| {
-                self.agents.listed() > instance.staged && self.agents.shows_unused(&agent.id, id)
-            };
-            let stays_abandoned = instance.is_abandoned
-                && (instance.is_old_copy
-                    || (workload.is_keeper()
-                        && (!instance.volumes.values().all(is_free)
-                            || self.store.is_bound_elsewhere(&workload, &agent.id))));
-            let has_returned = instance.is_abandoned && instance.has_data && !stays_abandoned;
-            if agent.id == instance.agent.id && !has_returned {
-                continue;
+            if agent.id != copy.agent.id && copy.state != CopyState::Incoming {
+                self.follow(&volume, &copy, agent, time, turn);
+                owners.insert(volume.name.owner.clone());
             }
-            // An agent ends the tasks of its former ID before it registers under a new one.
-            if instance.phase == Phase::Unreachable {
-                let message = format!("the agent on {} has a new ID", agent.host);
-                TaskEnd::inferred(&workload, &instance, TaskState::TaskGone, message)
-                    .record(self.store, turn);
+            if self.may_return(&volume, &copy, agent) {
+                self.store
+                    .edit_volume(&volume.name, |it| it.make_current(&copy.id));
+                owners.insert(volume.name.owner.clone());
             }
-            // Another instance may have newer data by now, so this one becomes the spare that starts last.
-            if instance.is_abandoned
-                && !stays_abandoned
-                && let Some(service) = self.store.edit(&workload.name)
+        }
+        for owner in owners {
+            // Another instance may have taken its part by now, so this one becomes the spare that starts last.
+            if self.store.settle(&owner, turn.now)
+                && let Owner::Instance(name, id) = owner
+                && let Some(service) = self.store.edit(&name)
             {
-                service.spares.insert(0, instance.id.clone());
+                service.spares.retain(|it| *it != id);
+                service.spares.insert(0, id);
             }
-            let follow =
-                |it: &mut Instance| (it.agent, it.is_abandoned) = (agent.clone(), stays_abandoned);
-            self.store
-                .edit_instance(&workload.name, &instance.id, follow);
         }
     }
 
-    /// Seeks the discarded volumes that `agents` had at `time`, and forgets those that are gone.
+    /// Records that a copy's agent has a new ID.
+    fn follow(
+        &mut self,
+        volume: &Volume,
+        copy: &VolumeCopy,
+        agent: &Arc<Agent>,
+        time: Timestamp,
+        turn: &mut Turn<'_, '_>,
+    ) {
+        if let Owner::Instance(..) = volume.name.owner {
+            if self.has_reachable_task(volume, copy) {
+                return;
+            }
+            // An agent ends the tasks of its former ID before it registers under a new one.
+            for (workload, task) in tasks_on(self.store, &volume.name, &copy.id) {
+                let message = format!("the agent on {} has a new ID", agent.host);
+                TaskEnd::inferred(&workload, &task, TaskState::TaskGone, message)
+                    .record(self.store, turn);
+            }
+        }
+        let since = time.min(turn.now);
+        (self.store).edit_copy(&copy.id, |it| {
+            (it.agent, it.since) = (Arc::clone(agent), since)
+        });
+    }
+
+    /// Returns whether an abandoned copy becomes current again, now that it is on `agent`.
+    fn may_return(&self, volume: &Volume, copy: &VolumeCopy, agent: &Agent) -> bool {
+        if copy.state != CopyState::Abandoned(None)
+            || volume.current().is_some()
+            || volume.moving.is_some()
+            || volume.newest() != Some(copy)
+        {
+            return false;
+        }
+        // The master offers a group's volume also while a task that was given up still runs on it.
+        let is_free = matches!(volume.name.owner, Owner::Instance(..))
+            || (self.agents.listed() > copy.since && self.agents.shows_unused(&agent.id, &copy.id));
+        let others = self.store.connected_volumes(&volume.name).into_iter();
+        let mut pinning = others.filter_map(|it| self.store.pinning(it));
+        is_free && pinning.all(|it| it.agent.id == agent.id)
+    }
+
+    /// Seeks the discarded copies that `agents` had at `time`, and forgets those that are gone.
     fn review_discarded(&mut self, seen: &Sightings<'_>, agents: &[&Agent], time: Timestamp) {
         let ids: BTreeSet<_> = agents.iter().map(|it| &it.id).collect();
         for (id, volume) in self.store.discarded_volumes.clone() {
@@ -206,35 +256,26 @@ impl VolumeHandler<'_> {
         }
     }
 
-    /// Releases the CPUs and memory that are reserved with old copies. No offers are requested for that, since their
-    /// agents may stay drained.
-    fn release_old_copies(&mut self, rooms: &mut [Room]) {
-        for (workload, old) in self.volumes.unused(self.store) {
-            let is_own = |room: &&mut Room| old.volumes.values().any(|id| room.has_volume(id));
-            if let Some(reserved) = old.reserved.filter(|_| old.is_old_copy)
-                && let Some(room) = rooms.iter_mut().find(is_own)
-            {
-                room.release(&old.volumes, reserved);
-                (self.store).edit_instance(&workload.name, &old.id, |it| it.reserved = None);
-            }
-        }
-    }
-
     /// Releases the reservations beyond the needs of running instances.
     fn release_excess(&mut self, rooms: &mut [Room]) {
         for (workload, instance) in self.store.instances_of(self.volumes.oversized()) {
             let role = self.settings.role_of(self.store, &workload.name);
-            // With its volumes in the offer, the task has just ended.
+            let task = &workload.spec_of(&instance).task;
+            // With a volume of its task in the offer, the task has just ended.
             let is_own = |room: &&mut Room| {
+                let mut mounted = task
+                    .volume_paths()
+                    .into_iter()
+                    .filter_map(|it| instance.volumes.get(it));
                 room.agent.id == instance.agent.id
                     && room.role == role
-                    && !instance.volumes.values().any(|id| room.has_volume(id))
+                    && !mounted.any(|id| room.has_volume(id))
             };
             if let Some(excess) = excess(&workload, &instance).filter(|_| instance.keeps_volumes())
                 && let Some(room) = rooms.iter_mut().find(is_own)
             {
                 room.release(&instance.volumes, excess);
-                let used = workload.spec_of(&instance).task.total_resources();
+                let used = task.total_resources();
                 self.store
                     .edit_instance(&workload.name, &instance.id, |it| it.reserved = Some(used));
             }
@@ -246,53 +287,58 @@ impl<'a> Sightings<'a> {
     fn of(resources: impl Iterator<Item = (&'a Resource, &'a Arc<Agent>)>) -> Self {
         let mut sightings = Self::default();
         for (resource, agent) in resources {
-            let volume = resource.persistence_id().map(|id| (id, agent));
-            sightings.volumes.extend(volume);
+            let copy = resource.persistence_id().map(|id| (id, agent));
+            sightings.copies.extend(copy);
             sightings.traces.extend(volume_of(resource));
         }
         sightings
     }
-
-    /// Returns the agent that has all volumes of an instance.
-    fn agent_of(&self, instance: &Instance) -> Option<&'a Arc<Agent>> {
-        let agents = instance.volumes.values();
-        let agents = agents.map(|id| self.volumes.get(id.as_str()).copied());
-        agents.reduce(Option::and).flatten()
-    }
 }
 
-/// Drops the wiped instances whose tasks have ended, and lists their volumes for destruction.
-pub(crate) fn discard_wiped(store: &mut Store, volumes: &mut Volumes, name: &Name, now: Timestamp) {
-    let Some(workload) = store.workloads.get(name) else {
+/// Drops the wiped instances whose tasks have ended, and discards their copies. Old copies stay.
+pub(crate) fn discard_wiped(store: &mut Store, name: &Name, now: Timestamp) {
+    let Some(workload) = store.workloads.get(name).cloned() else {
         return;
     };
-    let is_wiped = |it: &&Arc<Instance>| it.goal == Goal::Wipe && store.is_at_rest(workload, it);
-    let instances = workload.instances.values().filter(is_wiped).cloned();
-    for instance in instances.collect::<Vec<_>>() {
-        discard(store, volumes, &instance.agent, &instance.volumes, now);
-        if let Some(copy) = instance.unfinished_copy() {
-            discard(store, volumes, &copy.agent, &copy.volumes, now);
+    let instances = workload.instances.values();
+    for instance in instances.filter(|it| it.goal == Goal::Wipe && it.phase == Phase::Idle) {
+        let owner = Owner::Instance(name.clone(), instance.id.clone());
+        for volume in store.owned_by(owner.clone()).cloned().collect::<Vec<_>>() {
+            store.edit_volume(&volume.name, |it| it.discard(VolumeCopy::is_current));
         }
-        store.remove_instance(name, &instance);
+        store.settle(&owner, now);
     }
 }
 
-/// Lists an agent's volumes for destruction.
-pub(super) fn discard(
+/// Lists the discarded copies for destruction that no task has any more.
+pub(crate) fn discard_unused(store: &mut Store, volumes: &mut Volumes, now: Timestamp) {
+    for volume in store.volumes_with_discarded_copies() {
+        for copy in volume
+            .copies
+            .iter()
+            .filter(|it| it.state == CopyState::Discarded)
+        {
+            if store.tasks_on(&volume.name, &copy.id).is_empty() {
+                list_for_destruction(store, volumes, &copy.id, &copy.agent, now);
+                store.edit_volume(&volume.name, |it| it.copies.retain(|it| it.id != copy.id));
+            }
+        }
+    }
+}
+
+fn list_for_destruction(
     store: &mut Store,
     volumes: &mut Volumes,
+    id: &VolumeId,
     agent: &Agent,
-    ids: &BTreeMap<String, VolumeId>,
     now: Timestamp,
 ) {
-    for id in ids.values() {
-        let volume = DiscardedVolume {
-            host: agent.host.clone(),
-            agent: agent.id.clone(),
-            since: now,
-            is_requested: false,
-        };
-        store.discarded_mut().insert(id.clone(), volume);
-        volumes.seek(id.clone());
-    }
+    let volume = DiscardedVolume {
+        host: agent.host.clone(),
+        agent: agent.id.clone(),
+        since: now,
+        is_requested: false,
+    };
+    store.discarded_mut().insert(id.clone(), volume);
+    volumes.seek(id.clone());
 }

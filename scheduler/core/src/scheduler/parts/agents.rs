@@ -11,12 +11,11 @@ use std::time::Duration;
 use messages::v1::master::response::get_agents;
 use messages::v1::quota::QuotaConfig;
 use model::agent_name::address_in_id;
-use model::resources::Resource;
 use model::{AgentId, Role, abilities};
 
 use super::{KnownAgent, Presence};
 use crate::scheduler::{Changed, ClockStep, Effect, Timer, Turn};
-use crate::state::{Agent, Instance, NetworkSupport, Obstacle};
+use crate::state::{Agent, NetworkSupport, Obstacle, VolumeCopy};
 use crate::{Timestamp, VolumeId};
 
 /// Interval at which the master is asked for its agents while that list is needed. Each agent adds
@@ -131,21 +130,19 @@ impl Agents {
         address.is_some() && !self.known.contains_key(id) && self.all_active().any(is_there)
     }
 
-    /// Returns whether an instance's agent may still be in the cluster with all its volumes.
-    pub(crate) fn may_have_volumes_of(&self, instance: &Instance) -> bool {
+    /// Returns whether the agent of a copy may still be in the cluster with it.
+    pub(crate) fn may_have(&self, copy: &VolumeCopy) -> bool {
         self.list_state == ListState::Pending
-            || (self.known.contains_key(&instance.agent.id) && !self.lacks_volumes_of(instance))
+            || (self.known.contains_key(&copy.agent.id) && !self.lacks(copy))
     }
 
-    /// Returns whether an instance's agent is known not to have all its volumes.
-    pub(crate) fn lacks_volumes_of(&self, instance: &Instance) -> bool {
-        let agent = self.active(&instance.agent.id);
+    /// Returns whether the agent of a copy is known not to have it.
+    pub(crate) fn lacks(&self, copy: &VolumeCopy) -> bool {
+        let agent = self.active(&copy.agent.id);
         let Some(agent) = agent.filter(|it| it.resources.is_some()) else {
             return false;
         };
-        let present = || agent.total().filter_map(Resource::persistence_id);
-        let is_missing = |id: &VolumeId| !present().any(|it| it == id.as_str());
-        self.listed > instance.staged && instance.volumes.values().any(is_missing)
+        self.listed > copy.since && agent.volume(&copy.id).is_none()
     }
 
     /// Returns whether the list says that no task uses a volume on this agent.
@@ -154,21 +151,19 @@ impl Agents {
         resources.is_some_and(|it| !it.used_volumes.contains(volume))
     }
 
-    /// Returns why an instance without a task can't be launched on its volumes.
-    pub(crate) fn volume_obstacle(&self, instance: &Instance) -> Option<Obstacle> {
-        let host = instance.agent.host.clone();
-        let known = self.get(&instance.agent.id);
-        match self.active(&instance.agent.id) {
+    /// Returns why no task can be launched on a copy.
+    pub(crate) fn volume_obstacle(&self, copy: &VolumeCopy) -> Option<Obstacle> {
+        let host = copy.agent.host.clone();
+        let known = self.get(&copy.agent.id);
+        match self.active(&copy.agent.id) {
             None if known.is_some_and(|it| it.presence == Presence::Deactivated) => {
                 Some(Obstacle::AgentDeactivated(host))
             }
-            None if self.has_successor(&instance.agent.id) => Some(Obstacle::VolumeMissing(host)),
+            None if self.has_successor(&copy.agent.id) => Some(Obstacle::VolumeMissing(host)),
             None => {
                 (self.list_state() == ListState::Available).then_some(Obstacle::AgentAway(host))
             }
-            Some(_) => self
-                .lacks_volumes_of(instance)
-                .then_some(Obstacle::VolumeMissing(host)),
+            Some(_) => self.lacks(copy).then_some(Obstacle::VolumeMissing(host)),
         }
     }
 

@@ -6,7 +6,7 @@ use std::mem;
 use model::Quantities;
 use model::claims::{AgentSet, Claim, Claims, MAX_CLAIMS};
 
-use crate::{InstanceId, Name};
+use crate::Name;
 
 /// The ending of the name of a claim for instances on their volumes.
 pub(crate) const ON_VOLUMES: &str = "@volumes";
@@ -61,7 +61,7 @@ impl OpenClaims {
     }
 
     /// Replaces the claims of all moves.
-    pub(crate) fn set_moves(&mut self, claims: Vec<(InstanceId, Claim)>) {
+    pub(crate) fn set_moves(&mut self, claims: Vec<(String, Claim)>) {
         let mut ended = mem::take(&mut self.moves);
         for (id, claim) in claims {
             let key = format!("{id}{MOVE}");

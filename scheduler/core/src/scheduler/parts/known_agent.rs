@@ -126,6 +126,12 @@ impl KnownAgent {
         resources.is_none_or(|it| shortage(task, &it.free).is_none())
     }
 
+    /// Returns its persistent volume with this ID.
+    pub(crate) fn volume(&self, id: &VolumeId) -> Option<&Resource> {
+        self.total()
+            .find(|it| it.persistence_id() == Some(id.as_str()))
+    }
+
     /// Iterates over all its resources that the scheduler's roles may use.
     pub(crate) fn total(&self) -> impl Iterator<Item = &Resource> {
         self.resources.iter().flat_map(|it| &it.total)

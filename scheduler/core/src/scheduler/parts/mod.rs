@@ -17,8 +17,6 @@ pub(super) mod volumes;
 
 use std::collections::BTreeSet;
 
-use crate::Name;
-
 pub(crate) use agents::{Agents, DrainCause, ListState};
 pub(crate) use claims::OpenClaims;
 pub(crate) use failures::Failures;
@@ -33,7 +31,7 @@ pub(crate) use store::Store;
 pub(crate) use volumes::Volumes;
 
 /// Adds a name to a set, or removes it.
-fn set_member(set: &mut BTreeSet<Name>, name: &Name, is_member: bool) {
+fn set_member<T: Ord + Clone>(set: &mut BTreeSet<T>, name: &T, is_member: bool) {
     if is_member {
         set.insert(name.clone())
     } else {

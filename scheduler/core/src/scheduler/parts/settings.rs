@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
+use std::sync::Arc;
 use std::time::Duration;
 
 use group_network::Subnet;
@@ -11,7 +12,7 @@ use crate::Name;
 use crate::proxy::ProxyConfig;
 use crate::scheduler::Changed;
 use crate::spec::Task;
-use crate::state::{State, Workload};
+use crate::state::{Owner, State, Volume, VolumeName};
 
 /// The settings of the decision core.
 #[derive(Debug, Clone)]
@@ -56,16 +57,16 @@ impl Config {
         let mut roles = BTreeSet::from([self.role.clone()]);
         if !self.groups.roles.is_empty() {
             roles.extend(self.groups.roles.values().cloned());
-            roles.extend((state.workloads.values()).filter_map(|it| self.role_of_volumes(it)));
+            roles.extend(state.volumes.values().filter_map(|it| self.role_of(it)));
         }
         roles
     }
 
-    fn role_of_volumes(&self, workload: &Workload) -> Option<Role> {
-        let holder = workload.current_copy().or(workload.volume_holders().next());
-        let disk = holder?.disks.values().next();
+    /// Returns the role of a volume's copies, if it has any.
+    fn role_of(&self, volume: &Volume) -> Option<Role> {
+        volume.kept().next()?;
         // The releases that stored no disks had one role.
-        let stored = disk.and_then(|it| Role::parse(&it.role).ok());
+        let stored = volume.role().and_then(|it| Role::parse(it).ok());
         Some(stored.unwrap_or_else(|| self.role.clone()))
     }
 }
@@ -92,9 +93,9 @@ impl Settings {
         self.config.groups = groups;
         self.roles = self.config.roles(state);
         // Volumes also stay within reach when the last group loses its role.
-        for workload in state.workloads.values() {
-            self.roles.extend(self.config.role_of_volumes(workload));
-        }
+        let volumes = state.volumes.values();
+        self.roles
+            .extend(volumes.filter_map(|it| self.config.role_of(it)));
         self.changes.insert(Changed::Groups);
     }
 
@@ -116,11 +117,22 @@ impl Settings {
 
     /// Returns the role that a workload would have with this task, whose group's volumes may have an earlier one.
     pub(crate) fn role_for(&self, state: &State, name: &Name, task: Option<&Task>) -> Role {
-        let shared = task.into_iter().flat_map(Task::group_volumes);
-        let keepers = shared.filter_map(|it| state.keeper(name, it.name));
-        let owners = state.workloads.get(name).into_iter().chain(keepers);
-        let kept = (owners.filter(|_| self.roles.len() > 1))
-            .find_map(|it| self.config.role_of_volumes(it));
+        let shared = task.into_iter().flat_map(|it| state.volumes_for(name, it));
+        self.role_with(name, state.own_volumes(name).chain(shared))
+    }
+
+    /// Returns the role of a volume's next copy.
+    pub(crate) fn role_of_volume(&self, state: &State, volume: &VolumeName) -> Role {
+        match &volume.owner {
+            Owner::Group(group) => self.role_with(group, state.volumes.get(volume).into_iter()),
+            Owner::Instance(workload, _) => self.role_of(state, workload),
+        }
+    }
+
+    /// Returns the role of the first of these volumes, or else that of the name's group.
+    fn role_with<'a>(&self, name: &Name, volumes: impl Iterator<Item = &'a Arc<Volume>>) -> Role {
+        let kept =
+            (volumes.filter(|_| self.roles.len() > 1)).find_map(|it| self.config.role_of(it));
         kept.unwrap_or_else(|| self.group_role(name).unwrap_or(&self.config.role).clone())
     }
 

@@ -3,8 +3,10 @@
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
+use imbl::OrdMap;
 use model::{Role, Scalar, abilities};
 
 use crate::InstanceId;
@@ -12,7 +14,9 @@ use crate::placement::{Constraints, amounts, shortage};
 use crate::plan::Successor;
 use crate::scheduler::parts::{Agents, ListState, Presence};
 use crate::spec::{Operator, Resources, Task};
-use crate::state::{Instance, Phase, Revision, Shortage, Stage, Workload};
+use crate::state::{
+    Instance, Phase, Revision, Shortage, Stage, State, Volume, VolumeName, Workload,
+};
 
 /// Time before a rollout from which a list of agents is recent enough to stop instances by it.
 pub(crate) const LIST_AGE: Duration = Duration::from_secs(10);
@@ -25,11 +29,19 @@ pub(crate) struct Fit<'a> {
     pub(crate) workload: &'a Workload,
     pub(crate) role: Role,
     pub(crate) agents: &'a Agents,
+    /// All volumes, as they were before the plan. That is carried out while this is in use.
+    volumes: OrdMap<VolumeName, Arc<Volume>>,
 }
 
 impl<'a> Fit<'a> {
-    pub(crate) fn new(workload: &'a Workload, role: Role, agents: &'a Agents) -> Self {
+    pub(crate) fn new(
+        workload: &'a Workload,
+        role: Role,
+        state: &State,
+        agents: &'a Agents,
+    ) -> Self {
         Self {
+            volumes: state.volumes.clone(),
             workload,
             role,
             agents,
@@ -63,7 +75,7 @@ impl<'a> Fit<'a> {
                     .why_not_at_volumes(old, task)
                     .or_else(|| self.why_too_full(old, task));
                 // An earlier list may show room that is taken by now.
-                let grows = first_shortage(growth(workload, old, task)).is_some();
+                let grows = first_shortage(self.growth(old, task)).is_some();
                 let is_recent = !grows || !self.is_list_old(Duration::ZERO);
                 (
                     misfit,
@@ -170,25 +182,8 @@ impl<'a> Fit<'a> {
         ))
     }
 
-    /// Returns the limit of a quota that `count` of these tasks alone would exceed.
-    pub(crate) fn why_beyond_quota(&self, task: &Task, count: u32) -> Option<String> {
-        let needs = task.total_resources();
-        let volumes: u64 = task.persistent_volumes().map(|(_, size)| size).sum();
-        let amounts = [
-            ("cpus", needs.cpus),
-            ("mem", needs.mem),
-            ("disk", needs.disk + volumes as f64),
-            ("gpus", needs.gpus.into()),
-        ];
-        self.agents.quotas_of(&self.role).find_map(|quota| {
-            amounts.iter().find_map(|(resource, amount)| {
-                let (limit, role) = (quota.limits.get(*resource)?.value, &quota.role);
-                let times = if count > 1 { format!("{count} times ") } else { String::new() };
-                (Scalar::round(amount * f64::from(count)) > Scalar::round(limit)).then(|| {
-                    format!("it needs {times}{resource}:{amount}, and the quota of role '{role}' limits {resource} to {limit}")
-                })
-            })
-        })
+    fn why_beyond_quota(&self, task: &Task, count: u32) -> Option<String> {
+        why_beyond_quota(self.agents, &self.role, task, count)
     }
 
     /// Returns the limit of a quota that has room for all instances if they are like `old`, but not if they are like `task`.
@@ -242,7 +237,7 @@ impl<'a> Fit<'a> {
         let total = &known.resources.as_ref()?.total;
         let cause = if known.presence == Presence::Deactivated {
             "is deactivated".to_owned()
-        } else if self.agents.lacks_volumes_of(instance) {
+        } else if self.lacks_volumes_of(instance) {
             format!("does not offer them to the role '{}'", self.role)
         } else if let Some(obstacle) = known.agent.network_obstacle(task) {
             format!("can't have a private network: {obstacle}")
@@ -255,6 +250,21 @@ impl<'a> Fit<'a> {
         };
         let host = &instance.agent.host;
         Some(format!("its volumes are on {host}, which {cause}"))
+    }
+
+    fn volume(&self, instance: &Instance, path: &str) -> Option<&Arc<Volume>> {
+        (self.volumes).get(&VolumeName::of_instance(
+            &self.workload.name,
+            &instance.id,
+            path,
+        ))
+    }
+
+    fn lacks_volumes_of(&self, instance: &Instance) -> bool {
+        let volumes = (instance.volumes.keys()).filter_map(|it| self.volume(instance, it));
+        volumes
+            .filter_map(|it| it.current())
+            .any(|it| self.agents.lacks(it))
     }
 
     /// Returns what other tasks leave too little of, for a task in the place of an instance on its volumes.
@@ -270,28 +280,56 @@ impl<'a> Fit<'a> {
             disk: free.disk().to_f64(),
             ..amounts(free)
         };
-        let missing = first_shortage(growth(self.workload, instance, task).beyond(free))?;
+        let missing = first_shortage(self.growth(instance, task).beyond(free))?;
         let (host, missing) = (&instance.agent.host, lacking(task, missing));
         Some(format!(
             "its volumes are on {host}, which is too full to give it {missing}"
         ))
     }
+
+    /// Returns what a task needs beyond the resources and volumes of an instance.
+    pub(crate) fn growth(&self, instance: &Instance, task: &Task) -> Resources {
+        let workload = self.workload;
+        let used = workload.spec_of(instance).task.total_resources();
+        let own = match workload.spec().job() {
+            // A job keeps only its volumes between its attempts.
+            Some(_) => Resources::NONE,
+            None => instance.reserved.map_or(used, |it| it.max(used)),
+        };
+        let mut growth = task.total_resources().beyond(own);
+        for (volume, megabytes) in task.persistent_volumes() {
+            let own = self.volume(instance, &volume.path);
+            let size = own.and_then(|it| it.reserved_megabytes(&workload.spec_of(instance).task));
+            growth.disk += megabytes.saturating_sub(size.unwrap_or(0)) as f64;
+        }
+        growth
+    }
 }
 
-/// Returns what a task needs beyond the resources and volumes of an instance.
-pub(crate) fn growth(workload: &Workload, instance: &Instance, task: &Task) -> Resources {
-    let used = workload.spec_of(instance).task.total_resources();
-    let own = match workload.spec().job() {
-        // A job keeps only its volumes between its attempts.
-        Some(_) => Resources::NONE,
-        None => instance.reserved.map_or(used, |it| it.max(used)),
-    };
-    let mut growth = task.total_resources().beyond(own);
-    for (volume, megabytes) in task.persistent_volumes() {
-        let size = workload.volume_size(instance, &volume.path).unwrap_or(0);
-        growth.disk += megabytes.saturating_sub(size) as f64;
-    }
-    growth
+/// Returns the limit of a quota that `count` of these tasks alone would exceed.
+pub(crate) fn why_beyond_quota(
+    agents: &Agents,
+    role: &Role,
+    task: &Task,
+    count: u32,
+) -> Option<String> {
+    let needs = task.total_resources();
+    let volumes: u64 = task.persistent_volumes().map(|(_, size)| size).sum();
+    let amounts = [
+        ("cpus", needs.cpus),
+        ("mem", needs.mem),
+        ("disk", needs.disk + volumes as f64),
+        ("gpus", needs.gpus.into()),
+    ];
+    agents.quotas_of(role).find_map(|quota| {
+            amounts.iter().find_map(|(resource, amount)| {
+                let (limit, role) = (quota.limits.get(*resource)?.value, &quota.role);
+                let times = if count > 1 { format!("{count} times ") } else { String::new() };
+                (Scalar::round(amount * f64::from(count)) > Scalar::round(limit)).then(|| {
+                    format!("it needs {times}{resource}:{amount}, and the quota of role '{role}' limits {resource} to {limit}")
+                })
+            })
+        })
 }
 
 fn first_shortage(missing: Resources) -> Option<Shortage> {

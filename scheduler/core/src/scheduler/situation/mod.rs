@@ -1,7 +1,7 @@
 //! Gathers the input of a workload's plan from the parts of the state. It changes nothing.
 
 pub(super) mod fit;
-pub(super) mod site;
+pub(super) mod pinning;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use super::parts::{Agents, ListState, Ports, Presence, Routers, Session, Setting
 use crate::placement::Constraints;
 use crate::plan::{PortFacts, Situation, Unknown, Wait};
 use crate::spec::Service;
-use crate::state::{Goal, Instance, Phase, Stage, Workload};
+use crate::state::{Goal, Instance, Owner, Phase, Stage, Workload};
 use crate::{Name, Timestamp};
 use fit::Fit;
 
@@ -31,15 +31,27 @@ pub(super) fn gather<'a>(
     let idle = workload
         .volume_holders()
         .filter(|it| it.phase == Phase::Idle);
-    let obstacles = idle.filter_map(|it| Some((&it.id, agents.volume_obstacle(it)?)));
+    let obstacles = idle.filter_map(|instance| {
+        let mut copies = store.own_copies(name, instance);
+        Some((
+            &instance.id,
+            copies.find_map(|(_, it)| agents.volume_obstacle(it))?,
+        ))
+    });
+    let moving = store
+        .own_volumes(name)
+        .filter_map(|volume| match &volume.name.owner {
+            Owner::Instance(_, id) => Some((id, volume.being_filled()?.agent.host.as_str())),
+            Owner::Group(_) => None,
+        });
     let used = store.used_ports(store.used_by(name));
     let group = workload.is_member().then(|| name.group()).flatten();
-    let (site, mut successors) = (site::gather(store, agents, workload), fit.successors());
+    let (pinning, mut successors) = (pinning::gather(store, agents, workload), fit.successors());
     for old in workload
         .tasks()
         .filter(|it| it.config != workload.serving().config)
     {
-        successors.extend(site.against_successor(old).map(|it| (&old.id, it)));
+        successors.extend(pinning.against_successor(old).map(|it| (&old.id, it)));
     }
     Situation {
         wait: wait.or_else(|| new_used_service(store, workload).map(Wait::For)),
@@ -47,7 +59,8 @@ pub(super) fn gather<'a>(
         draining: select(&|it| agents.is_draining(&it.agent.id)),
         unconfirmed: select(&|it| store.has_unconfirmed_task(it)),
         successors,
-        site,
+        moving: moving.collect(),
+        pinning,
         volume_obstacles: obstacles.collect(),
         unknown: unknown(store, workload, session, agents, now),
         ports: PortFacts {

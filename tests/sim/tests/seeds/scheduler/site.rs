@@ -264,11 +264,11 @@ impl Shared {
                 continue;
             }
             let workloads = state.workloads.iter();
-            for (name, workload) in workloads.filter(|it| !it.1.is_proxy() && !it.1.is_keeper()) {
+            for (name, workload) in workloads.filter(|it| !it.1.is_proxy()) {
                 let program = |version: Version| {
                     let only =
                         Workload::new(name.clone(), Arc::clone(&workload.revisions[&version]));
-                    let command = Status::brief(&only, Timestamp::default()).command;
+                    let command = Status::brief(&only, &state, Timestamp::default()).command;
                     Program::find(&command).expect("each command is a program")
                 };
                 let (version, known) = (

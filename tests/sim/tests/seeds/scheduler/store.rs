@@ -93,10 +93,7 @@ impl Disk {
             .clone()
             .expect("an export comes first");
         if is_marked {
-            let state = records::load(&older).expect("a scheduler has written them");
-            for write in records::restore(&state) {
-                write.apply_to(&mut older);
-            }
+            older.extend([records::restore_mark()]);
         }
         self.contents().older = Some(older);
         self.restores.send_replace(());

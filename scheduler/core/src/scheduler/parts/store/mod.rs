@@ -6,6 +6,7 @@
 mod references;
 mod task_ids;
 mod tasks;
+mod volumes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
@@ -45,6 +46,7 @@ pub(crate) struct Store {
     tasks: BTreeMap<TaskId, tasks::TaskEntry>,
     references: references::References,
     launch_times: task_ids::LaunchTimes,
+    volume_index: volumes::VolumeIndex,
 }
 
 impl Deref for Store {
@@ -69,6 +71,9 @@ impl Store {
             for instance in workload.tasks() {
                 store.index_tasks(&workload.name, instance, Timestamp(0));
             }
+        }
+        for volume in state.volumes.values() {
+            store.volume_index.update(None, volume);
         }
         store.mark_unconfirmed(&store.task_refs());
         store
@@ -265,15 +270,17 @@ impl Store {
                 *workload = shifted;
             }
         }
+        for name in self.volumes.clone().keys() {
+            self.edit_volume(name, |volume| {
+                let moving = volume.moving.iter_mut().map(|it| &mut it.since);
+                let copies = volume.copies.iter_mut().map(|it| &mut it.since);
+                moving.chain(copies).for_each(|time| step.move_past(time));
+            });
+        }
         for (id, mut volume) in self.discarded_volumes.clone() {
             step.move_past(&mut volume.since);
             self.state.discarded_volumes.insert(id, volume);
         }
-    }
-
-    /// Iterates over the workloads that were edited since they were last planned.
-    pub(crate) fn edited(&self) -> impl Iterator<Item = &Name> {
-        self.edited.keys()
     }
 
     /// Returns what has changed since the previous call. It compares each edited workload with its former self.
@@ -317,7 +324,7 @@ fn progress(workload: &Workload) -> impl PartialEq {
     )
 }
 
-/// Returns what a change of a keeper or a sharer means for the others in its group.
+/// Returns what a change of a volume's consumer means for the others in its group.
 fn of_group_volumes(workload: &Workload) -> Option<Changed> {
     workload.volume_names().first()?;
     workload.name.group().map(Changed::GroupVolumes)

@@ -6,11 +6,10 @@ use std::sync::Arc;
 use model::{AgentId, TaskId};
 
 use crate::plan::health_verdicts;
-use crate::request::Refusal;
 use crate::scheduler::parts::Store;
 use crate::scheduler::{Changed, TaskRef};
 use crate::state::{Instance, Phase, Workload, authority};
-use crate::{InstanceId, Name, Timestamp, VolumeId};
+use crate::{InstanceId, Name, Timestamp};
 
 /// The facts about a task that only this leader has. They are not stored.
 #[derive(Debug, Clone)]
@@ -50,14 +49,6 @@ impl Store {
         };
         self.find_task(&id.into())
             .or_else(|| self.workloads.values().find_map(search))
-    }
-
-    /// Returns the instance that keeps a volume that a request names, with its workload.
-    pub(crate) fn find_volume(&self, id: &VolumeId) -> Result<(Arc<Workload>, Instance), Refusal> {
-        let (workload, instance) = self
-            .holder_of(id)
-            .ok_or_else(|| Refusal::UnknownVolume(id.clone()))?;
-        Ok((Arc::clone(workload), instance.clone()))
     }
 
     /// Returns the instances of these workloads. The caller may change the store while it visits them.

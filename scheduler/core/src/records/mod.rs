@@ -8,12 +8,15 @@
 //! | `workload/NAME@outcome/VERSION` | the end of that version's rollout |
 //! | `workload/NAME@instance/ID` | an instance |
 //! | `workload/NAME@finished/ID` | an instance that has finished |
-//! | `deployment/ID`, `group/NAME`, `volume/ID` | a deployment, a group, a discarded volume |
+//! | `copies/OWNER@INSTANCE/NAME` | a volume with its copies. That of a group has no instance |
+//! | `deployment/ID`, `group/NAME`, `volume/ID` | a deployment, a group, a discarded copy |
 //! | `network/GROUP` | the list of a private network |
 //! | `restored` | the tasks and volumes that a restored state doesn't know |
 //! | `secret/NAME` | the time of the change in 8 bytes, then the value |
 //!
 //! All values but those of secrets are JSON.
+
+mod former_volumes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -28,8 +31,8 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::state::{
-    Delay, Deployment, DeploymentId, Failure, FormerPort, Gates, Instance, Restored, Revision,
-    Runs, Secret, Stage, State, Uptime, Workload,
+    Delay, Deployment, DeploymentId, Failure, FormerPort, Gates, Instance, Owner, Restored,
+    Revision, Runs, Secret, Stage, State, Uptime, Volume, VolumeName, Workload,
 };
 use crate::{InstanceId, Name, Timestamp, Version};
 
@@ -42,8 +45,11 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// Format 7 has added uploaded files, jobs that resume or have volumes, moves of volumes, the uptime, the agents of finished runs,
 /// private networks, the settings, defaults and declarations of images, files at absolute paths, and checks without a shell.
 /// It also has jobs that run on deployment, finished instances, waits for a start, volumes of groups or without a size,
-/// and checks that only gate.
-const FORMAT: u32 = 7;
+/// and checks that only gate. Format 8 has added the records of volumes.
+const FORMAT: u32 = 8;
+
+/// Earlier formats stored the copies of volumes with instances.
+const FIRST_FORMAT_WITH_VOLUMES: u32 = 8;
 
 /// Earlier formats had another layout in ZooKeeper, which a scheduler replaces before it can read their records.
 const FIRST_FORMAT_IN_LOG: u32 = 3;
@@ -66,6 +72,16 @@ pub struct Write {
     pub key: String,
     /// Its new value, or `None` to delete it.
     pub value: Option<Vec<u8>>,
+}
+
+/// The writes that bring records of an earlier format to the present one. They say nothing about the state, so all are equal.
+#[derive(Debug, Clone, Default)]
+pub struct Migration(Arc<[Write]>);
+
+impl PartialEq for Migration {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
 }
 
 /// The reason why records can't be read.
@@ -196,30 +212,14 @@ pub fn dump(state: &State) -> Records {
     writes.filter_map(|it| Some((it.key, it.value?))).collect()
 }
 
-/// Returns the writes that make an exported state a restored one.
-pub fn restore(exported: &State) -> Vec<Write> {
-    let mut writes = vec![Write::json(
-        RESTORED_KEY.to_owned(),
-        Some(&Restored::default()),
-    )];
-    for (name, workload) in &exported.workloads {
-        // A task that was only launched at the time of the export has probably run since.
-        for instance in workload
-            .instances
-            .values()
-            .filter(|it| !it.has_data || it.awaits_start)
-        {
-            let mut instance = Instance::clone(instance);
-            instance.mark_started();
-            let key = format!("workload/{name}@instance/{}", instance.id);
-            writes.push(Write::json(key, Some(&instance)));
-        }
-    }
-    writes
+/// Returns the record that makes an exported state a restored one. It suits all formats.
+pub fn restore_mark() -> (String, Vec<u8>) {
+    let write = Write::json(RESTORED_KEY.to_owned(), Some(&Restored::default()));
+    (write.key, write.value.unwrap_or_default())
 }
 
 /// Returns the writes that lead from `old` to `new`, in which only the `touched` workloads differ.
-/// A scheduler's first writes include the header, so that earlier releases refuse its records.
+/// A scheduler's first writes include the migration, and the header, so that earlier releases refuse its records.
 pub(crate) fn changes(
     old: &State,
     new: &State,
@@ -243,6 +243,9 @@ pub(crate) fn changes(
     for (name, _, network) in differences(&old.networks, &new.networks) {
         writes.push(Write::json(format!("network/{name}"), network));
     }
+    for (name, _, volume) in differences(&old.volumes, &new.volumes) {
+        writes.push(Write::json(key_of(name), volume));
+    }
     for (id, _, volume) in differences(&old.discarded_volumes, &new.discarded_volumes) {
         writes.push(Write::json(format!("volume/{id}"), volume));
     }
@@ -258,8 +261,18 @@ pub(crate) fn changes(
     }
     if (is_first && !writes.is_empty()) || Header::of(old) != Header::of(new) {
         writes.push(Write::json(HEADER_KEY.to_owned(), Some(&Header::of(new))));
+        if is_first {
+            writes.splice(..0, old.migration.0.iter().cloned());
+        }
     }
     writes
+}
+
+fn key_of(volume: &VolumeName) -> String {
+    match &volume.owner {
+        Owner::Group(group) => format!("copies/{group}@/{}", volume.name),
+        Owner::Instance(workload, id) => format!("copies/{workload}@{id}/{}", volume.name),
+    }
 }
 
 fn workload_changes(
@@ -369,12 +382,12 @@ pub fn need_migration(records: &Records) -> bool {
 ///
 /// If the format is newer, or a record is damaged.
 pub fn load(records: &Records) -> Result<State, RecordError> {
-    let mut state = State::default();
+    let (mut state, mut format) = (State::default(), FORMAT);
     if let Some(value) = records.get(HEADER_KEY) {
         let header: Header = parse(HEADER_KEY, value)?;
         check_format(header.format, FORMAT)?;
         (state.framework_id, state.version) = (header.framework_id, header.version);
-        state.launched = header.launched;
+        (state.launched, format) = (header.launched, header.format);
         state.uptime = header.uptime;
     }
     let mut past = Vec::new();
@@ -399,6 +412,10 @@ pub fn load(records: &Records) -> Result<State, RecordError> {
             }
             ("group", rest) => drop(state.groups.insert(name(rest)?, parse(key, value)?)),
             ("network", rest) => drop(state.networks.insert(name(rest)?, parse(key, value)?)),
+            ("copies", _) => {
+                let volume: Arc<Volume> = parse(key, value)?;
+                state.volumes.insert(volume.name.clone(), volume);
+            }
             ("volume", id) => drop(
                 state
                     .discarded_volumes
@@ -419,6 +436,12 @@ pub fn load(records: &Records) -> Result<State, RecordError> {
     }
     past.sort_by_key(|it| (it.end.as_ref().map(|(time, _)| *time), it.version));
     state.past_deployments = past.into_iter().collect();
+    if format < FIRST_FORMAT_WITH_VOLUMES {
+        let former = state.clone();
+        former_volumes::migrate(&mut state, records)?;
+        let all = former.workloads.keys().cloned().collect();
+        state.migration = Migration(changes(&former, &state, &all, false).into());
+    }
     Ok(state)
 }
 

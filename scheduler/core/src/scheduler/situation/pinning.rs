@@ -7,41 +7,49 @@ use model::AgentId;
 use super::fit::lacking;
 use crate::Name;
 use crate::placement::{Constraints, amounts};
-use crate::plan::{Site, Successor, apart};
+use crate::plan::{Pinning, Successor, apart};
 use crate::scheduler::parts::{Agents, KnownAgent, Store};
 use crate::spec::{Resources, Task, UNSIZED_MEGABYTES};
-use crate::state::{Goal, Instance, Obstacle, Restored, State, Workload};
+use crate::state::{
+    Agent, Goal, Instance, Obstacle, Restored, State, Volume, VolumeCopy, VolumeName, Workload,
+};
 
 /// Returns the facts about the volumes that a workload's next tasks get from its group.
-pub(crate) fn gather<'a>(store: &'a Store, agents: &Agents, workload: &'a Workload) -> Site<'a> {
+pub(crate) fn gather<'a>(store: &'a Store, agents: &Agents, workload: &'a Workload) -> Pinning<'a> {
     let target = workload.target().map(|it| &it.spec.task);
     let Some(task) = target.filter(|it| it.has_group_volumes()) else {
-        return Site::default();
+        return Pinning::default();
     };
-    let (name, holder) = (&workload.name, store.site(workload, task));
-    let copies: Vec<_> = store.copies_for(name, task).collect();
-    let all = || holder.into_iter().chain(copies.iter().copied());
-    let moving = all()
-        .filter(|it| it.is_being_copied())
-        .find_map(Instance::unfinished_copy);
+    let (name, pinned) = (&workload.name, store.pinned_by(workload, task));
+    let shared = || store.volumes_for(name, task).map(|it| &**it);
+    let copies: Vec<_> = shared().filter_map(Volume::current).collect();
+    let agent = pinned.map(|(_, copy)| &*copy.agent);
+    let all = || {
+        pinned
+            .map(|(_, copy)| copy)
+            .into_iter()
+            .chain(copies.iter().copied())
+    };
+    let moving = (pinned.map(|(volume, _)| volume).into_iter().chain(shared()))
+        .find_map(Volume::being_filled);
     let split =
-        holder.and_then(|one| Some(apart(one, all().find(|it| it.agent.id != one.agent.id)?)));
+        agent.and_then(|one| Some(apart(one, &all().find(|it| it.agent.id != one.id)?.agent)));
     let creates = copies.len() < task.group_volumes().count();
     let restored = store.restored_for(name);
     let tasks = store
-        .neighbours(name)
+        .workloads_in(name.group())
         .flat_map(|it| it.tasks().map(|task| (&it.name, task)));
     let is_ending =
-        |task: &Instance| task.goal != Goal::Run && copies.iter().any(|it| task.mounts(it));
-    Site {
+        |task: &Instance| task.goal != Goal::Run && copies.iter().any(|it| task.mounts(&it.id));
+    Pinning {
         hold: (restored.and_then(|it| against_restored(store, it, name, task, creates)))
             .or(moving.map(|it| Obstacle::VolumesMoving(it.agent.host.clone())))
             .or(split),
         ending: tasks.filter(|it| is_ending(it.1)).collect(),
         absence: all().find_map(|it| agents.volume_obstacle(it)),
-        misfit: holder.and_then(|it| misfit(store, agents, name, task, it)),
-        holder,
-        copies,
+        misfit: agent.and_then(|it| misfit(store, agents, name, task, it)),
+        agent,
+        copies: copies.iter().map(|it| &it.id).collect(),
     }
 }
 
@@ -54,19 +62,17 @@ fn against_restored(
     creates: bool,
 ) -> Option<Obstacle> {
     // If the state has taken over a copy with its tasks, any other is older.
-    let is_adopted = |copy: &Instance| {
-        let mut instances = state.neighbours(name).flat_map(|it| it.instances.values());
-        restored.adopted_copies.contains(&copy.id) && instances.any(|it| it.mounts(copy))
+    let is_adopted = |copy: &VolumeCopy| {
+        let mut instances = state
+            .workloads_in(name.group())
+            .flat_map(|it| it.instances.values());
+        restored.adopted_copies.contains(&copy.id) && instances.any(|it| it.mounts(&copy.id))
     };
-    let mut keepers = task
+    let volumes = task
         .group_volumes()
-        .filter(|it| {
-            !(state.keeper(name, it.name))
-                .and_then(|it| it.current_copy())
-                .is_some_and(is_adopted)
-        })
-        .filter_map(|it| name.keeper_of(it.name));
-    if let Some(id) = keepers.find_map(|it| restored.copy_for(&it)) {
+        .filter_map(|it| VolumeName::in_group_of(name, it.name));
+    let mut open = volumes.filter(|it| !current(state, it).is_some_and(is_adopted));
+    if let Some(id) = open.find_map(|it| restored.copy_for(&it)) {
         return Some(Obstacle::UnknownVolume(id.clone()));
     }
     if restored.absent.is_none() {
@@ -76,15 +82,15 @@ fn against_restored(
     absent.cloned().map(Obstacle::AgentAway)
 }
 
-/// Returns why a new instance could not run on the agent of `holder`, however long it waited for other tasks to end.
+/// Returns why a new instance could not run on the agent of its volumes, however long it waited for other tasks to end.
 fn misfit(
     state: &State,
     agents: &Agents,
     name: &Name,
     task: &Task,
-    holder: &Instance,
+    agent: &Agent,
 ) -> Option<String> {
-    let known = agents.get(&holder.agent.id)?;
+    let known = agents.get(&agent.id)?;
     let cause = match Constraints::of(task).refusal(&known.agent) {
         Some(shortage) => lacking(task, shortage),
         None if known.resources.as_ref()?.free.disk().to_f64()
@@ -100,16 +106,16 @@ fn misfit(
     ))
 }
 
-impl Site<'_> {
+impl Pinning<'_> {
     /// Returns why an outdated instance must go on, because its successor would not get its volumes.
     pub(super) fn against_successor(&self, old: &Instance) -> Option<Successor> {
         let is_new_there = old.volumes.is_empty() || self.is_elsewhere(old);
         let has_data_elsewhere =
             !old.volumes.is_empty() && !old.has_only_placeholder() && is_new_there;
         let split = self
-            .holder
+            .agent
             .filter(|_| has_data_elsewhere)
-            .map(|it| apart(old, it));
+            .map(|it| apart(&old.agent, it));
         match self.hold.clone().or(split) {
             Some(Obstacle::VolumesApart(one, other)) => Some(Successor::Misfit(format!(
                 "its volumes are on {one} and on {other}. `mesos volumes move` brings them together"
@@ -122,30 +128,36 @@ impl Site<'_> {
     }
 }
 
-/// Returns the size that any definition in the group of `sharer` gives a volume.
-pub(crate) fn size_of(state: &State, sharer: &Name, volume: &str) -> Option<u64> {
-    let specs = state.neighbours(sharer).filter(|it| !it.is_removed);
-    let uses = specs.flat_map(|it| [it.spec(), it.serving_spec()]);
-    uses.flat_map(|it| it.task.group_volumes())
-        .filter(|it| it.name == volume)
+fn current<'a>(state: &'a State, volume: &VolumeName) -> Option<&'a VolumeCopy> {
+    state.volumes.get(volume)?.current()
+}
+
+/// Returns the size that any definition gives a group's volume.
+pub(crate) fn size_of(state: &State, volume: &VolumeName) -> Option<u64> {
+    let consumers = state
+        .consumers(volume)
+        .into_iter()
+        .filter(|it| !it.is_removed);
+    let specs = consumers.flat_map(|it| [it.spec(), it.serving_spec()]);
+    specs
+        .flat_map(|it| it.task.group_volumes())
+        .filter(|it| it.name == volume.name)
         .find_map(|it| it.megabytes)
 }
 
 /// Returns the disk space of the group's volumes that a task's launch would create.
 pub(crate) fn missing_megabytes(state: &State, name: &Name, task: &Task) -> f64 {
-    let exists = |volume| {
-        state
-            .keeper(name, volume)
-            .is_some_and(|it| it.current_copy().is_some())
-    };
-    let missing = task.group_volumes().filter(|it| !exists(it.name));
-    let sizes = missing.map(|it| size_of(state, name, it.name).unwrap_or(UNSIZED_MEGABYTES));
+    let volumes = task
+        .group_volumes()
+        .filter_map(|it| VolumeName::in_group_of(name, it.name));
+    let missing = volumes.filter(|it| current(state, it).is_none());
+    let sizes = missing.map(|it| size_of(state, &it).unwrap_or(UNSIZED_MEGABYTES));
     sizes.map(|it| it as f64).sum()
 }
 
 /// Returns the only agents on which a new instance may start, unless any will do.
 ///
-/// The first task of connected sharers decides for all of them. So it takes an agent that satisfies the constraints of
+/// The first task of connected consumers decides for all of them. So it takes an agent that satisfies the constraints of
 /// all, and has room for all, as far as there is one.
 pub(crate) fn agents_for(
     state: &State,
@@ -155,19 +167,19 @@ pub(crate) fn agents_for(
     is_sound: impl Fn(&AgentId) -> bool,
 ) -> Option<BTreeSet<AgentId>> {
     task.group_volumes().next()?;
-    if let Some(holder) = state.site(workload, task) {
-        return Some([holder.agent.id.clone()].into());
+    if let Some((_, copy)) = state.pinned_by(workload, task) {
+        return Some([copy.agent.id.clone()].into());
     }
-    let sharers: Vec<_> = (state.connected(workload).into_iter())
+    let consumers: Vec<_> = (state.connected(workload).into_iter())
         .filter(|it| !it.is_removed)
         .collect();
-    let constraints: Vec<_> = sharers
+    let constraints: Vec<_> = consumers
         .iter()
         .map(|it| Constraints::of(&it.spec().task))
         .collect();
     let allows_all = |known: &&KnownAgent| constraints.iter().all(|it| it.allow(&known.agent));
     let allowed: Vec<_> = agents.all_usable().filter(allows_all).collect();
-    let needs = needs_of(state, sharers.iter().map(|it| &***it));
+    let needs = needs_of(state, consumers.iter().map(|it| &***it));
     let has_enough =
         |resources: &model::Resources| needs.beyond(amounts(resources)) == Resources::NONE;
     let select = |test: &dyn Fn(&KnownAgent) -> bool| {
@@ -192,17 +204,17 @@ pub(crate) fn agents_for(
         .or_else(|| select(&|_| true))
 }
 
-/// Returns the resources of all instances of these sharers, with the volumes.
-fn needs_of<'a>(state: &State, sharers: impl Iterator<Item = &'a Workload>) -> Resources {
+/// Returns the resources of all instances of these consumers, with the volumes.
+fn needs_of<'a>(state: &State, consumers: impl Iterator<Item = &'a Workload>) -> Resources {
     let (mut sum, mut counted) = (Resources::NONE, BTreeSet::new());
-    for sharer in sharers {
-        let task = &sharer.spec().task;
-        let count = sharer.spec().service().map_or(1, |_| sharer.count());
+    for consumer in consumers {
+        let task = &consumer.spec().task;
+        let count = consumer.spec().service().map_or(1, |_| consumer.count());
         let (each, times) = (task.total_resources(), f64::from(count));
         let own: u64 = task.persistent_volumes().map(|(_, size)| size).sum();
         let shared = task.group_volumes().filter(|it| counted.insert(it.name));
         let shared: u64 = shared
-            .filter_map(|it| size_of(state, &sharer.name, it.name))
+            .filter_map(|it| size_of(state, &VolumeName::in_group_of(&consumer.name, it.name)?))
             .sum();
         sum.cpus += each.cpus * times;
         sum.mem += each.mem * times;

@@ -3,27 +3,27 @@
 use std::collections::BTreeSet;
 
 use super::{Launch, Plan, StopReason};
-use crate::Name;
-use crate::state::{Instance, Obstacle, Phase, Workload};
+use crate::state::{Agent, Instance, Obstacle, Phase, Workload};
+use crate::{Name, VolumeId};
 
 /// The facts about the group's volumes that a workload's next tasks get. Empty if they get none.
 #[derive(Debug, Default, PartialEq)]
-pub(crate) struct Site<'a> {
-    /// The instance on whose agent they must run.
-    pub(crate) holder: Option<&'a Instance>,
+pub(crate) struct Pinning<'a> {
+    /// The agent on which they must run.
+    pub(crate) agent: Option<&'a Agent>,
     /// The current copies of those volumes that exist.
-    pub(crate) copies: Vec<&'a Instance>,
+    pub(crate) copies: Vec<&'a VolumeId>,
     /// The tasks on these copies that are being stopped, each with its workload.
     pub(crate) ending: Vec<(&'a Name, &'a Instance)>,
     /// The reason why no task may be launched.
     pub(crate) hold: Option<Obstacle>,
     /// The reason why no offer can have these volumes.
     pub(crate) absence: Option<Obstacle>,
-    /// The reason why a new instance can't run on the holder's agent.
+    /// The reason why a new instance can't run on that agent.
     pub(crate) misfit: Option<String>,
 }
 
-impl Site<'_> {
+impl Pinning<'_> {
     /// Removes the launches that must wait, and gives up the placeholders that are of no use. Returns the reason for a wait.
     pub(super) fn admit(&self, workload: &Workload, plan: &mut Plan) -> Option<Obstacle> {
         release_placeholders(workload, plan);
@@ -41,7 +41,7 @@ impl Site<'_> {
                 Launch::New | Launch::Run(_) => None,
             };
             let obstacle = match instance
-                .zip(self.holder)
+                .zip(self.agent)
                 .filter(|it| self.is_elsewhere(it.0))
             {
                 // The next plan launches a new instance in its place.
@@ -49,7 +49,7 @@ impl Site<'_> {
                     plan.stop.push((instance.id.clone(), StopReason::Wiped));
                     return false;
                 }
-                Some((instance, holder)) => Some(apart(instance, holder)),
+                Some((instance, agent)) => Some(apart(&instance.agent, agent)),
                 None => self
                     .predecessor_of(instance)
                     .cloned()
@@ -68,23 +68,22 @@ impl Site<'_> {
     /// Returns whether an instance is on another agent than the volumes. One that has had them there may only be late in
     /// following them to a new agent ID.
     pub(crate) fn is_elsewhere(&self, instance: &Instance) -> bool {
-        self.holder
-            .is_some_and(|it| it.agent.id != instance.agent.id)
+        self.agent.is_some_and(|it| it.id != instance.agent.id)
             && !self.copies.iter().any(|it| instance.mounts(it))
     }
 
     /// Returns the workload of a task that is being stopped on a volume which is new to an instance. The instance may be
     /// that task's successor under another name, and two databases must not have the same files.
     fn predecessor_of(&self, instance: Option<&Instance>) -> Option<&Name> {
-        let is_new = |copy: &Instance| instance.is_none_or(|it| !it.mounts(copy));
+        let is_new = |copy: &VolumeId| instance.is_none_or(|it| !it.mounts(copy));
         let has_new = |task: &Instance| self.copies.iter().any(|it| task.mounts(it) && is_new(it));
         self.ending.iter().find(|it| has_new(it.1)).map(|it| it.0)
     }
 }
 
-/// Returns the obstacle that two instances' volumes are on different agents.
-pub(crate) fn apart(one: &Instance, other: &Instance) -> Obstacle {
-    Obstacle::VolumesApart(one.agent.host.clone(), other.agent.host.clone())
+/// Returns the obstacle that volumes are on these two agents.
+pub(crate) fn apart(one: &Agent, other: &Agent) -> Obstacle {
+    Obstacle::VolumesApart(one.host.clone(), other.host.clone())
 }
 
 /// Wipes the idle instances that have no data, and are not meant to run again. That frees their reservations.
@@ -99,7 +98,7 @@ fn release_placeholders(workload: &Workload, plan: &mut Plan) {
     let idle = workload
         .volume_holders()
         .filter(|it| it.phase == Phase::Idle && it.has_only_placeholder());
-    let useless = idle.filter(|it| !is_needed || it.is_abandoned || spares.contains(&it.id));
+    let useless = idle.filter(|it| !is_needed || spares.contains(&it.id));
     plan.stop
         .extend(useless.map(|it| (it.id.clone(), StopReason::Wiped)));
 }
