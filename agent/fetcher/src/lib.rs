@@ -28,3 +28,4 @@ pub use fetch::{FetchError, run};
 #[doc(hidden)]
 pub use image::fuzzing;
 pub use program::main;
+pub use volume::{measure as measure_folder, pack as pack_folder, verify as verify_archive};

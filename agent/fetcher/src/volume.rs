@@ -1,6 +1,7 @@
 //! `mesos-fetcher --volume`: packs the data of a persistent volume into an archive, and unpacks one.
 
 mod envelope;
+mod headers;
 mod pack;
 #[cfg(test)]
 mod tests;
@@ -16,6 +17,9 @@ use std::process::ExitCode;
 use serde::Serialize;
 use transfers::Order;
 
+pub use self::envelope::verify;
+pub use self::pack::{measure, pack};
+
 /// Maximum number of folders in a path. A walk has an open file for each.
 const MAX_DEPTH: usize = 255;
 /// The room that each entry counts for, so that a volume's size also limits their number.
@@ -26,11 +30,11 @@ const BUFFER_BYTES: usize = 256 << 10;
 /// Carries out the order in the second argument.
 pub(crate) fn main() -> ExitCode {
     match serde_json::from_str(&std::env::args().nth(2).unwrap_or_default()) {
-        Ok(Order::Measure(folder)) => report(pack::measure(&folder)),
+        Ok(Order::Measure(folder)) => report(measure(&folder)),
         // Rust's own standard output would look for the ends of lines.
         Ok(Order::Pack(folder)) => {
             report(io::stdout().as_fd().try_clone_to_owned().and_then(|it| {
-                pack::pack(
+                pack(
                     &folder,
                     BufWriter::with_capacity(BUFFER_BYTES, File::from(it)),
                 )

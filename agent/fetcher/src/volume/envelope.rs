@@ -10,7 +10,9 @@ use std::io::{self, BufRead, Read, Write};
 
 use aws_lc_rs::digest::{Context, SHA256};
 use model::release::check_format;
-use tar::{EntryType, Header};
+use tar::EntryType;
+
+use super::headers::header;
 
 /// The version of the archive's format.
 const FORMAT: u32 = 1;
@@ -52,24 +54,30 @@ impl<W: Write> Envelope<W> {
     }
 }
 
+/// Returns whether an archive that starts with these two blocks has an envelope. Fails if that is in a later format.
+pub(super) fn is_start(blocks: &[u8]) -> io::Result<bool> {
+    let (header, record) = blocks.split_at_checked(BLOCK_BYTES).unwrap_or_default();
+    let record = String::from_utf8_lossy(record);
+    let format =
+        (record.split_once(COMMENT)).and_then(|(_, rest)| rest.lines().next()?.parse().ok());
+    let format = format.filter(|_| {
+        tar::Header::from_byte_slice(header)
+            .entry_type()
+            .is_pax_global_extensions()
+    });
+    format.map_or(Ok(false), |it| {
+        check_format(it, FORMAT)
+            .map(|()| true)
+            .map_err(io::Error::other)
+    })
+}
+
 impl<R: BufRead> Envelope<R> {
-    /// Reads the start of an archive. Fails unless it is that of a volume, in a known format.
-    pub(super) fn open(stream: R) -> io::Result<Self> {
-        let (mut envelope, mut blocks) = (Self::new(stream), Vec::new());
-        let length = 2 * BLOCK_BYTES as u64;
-        (&mut envelope).take(length).read_to_end(&mut blocks)?;
-        let record = String::from_utf8_lossy(blocks.get(BLOCK_BYTES..).unwrap_or_default());
-        let format = record
-            .split_once(COMMENT)
-            .and_then(|(_, rest)| rest.lines().next()?.parse().ok());
-        let format = format.ok_or_else(|| {
-            io::Error::other(
-                "it is not from `mesos volumes export`. If it is compressed, decompress it first. \
-                 Unpack any other archive through a running instance: `mesos exec NAME tar -x -C PATH < FILE`",
-            )
-        })?;
-        check_format(format, FORMAT).map_err(io::Error::other)?;
-        Ok(envelope)
+    /// Goes on to read an archive whose first two blocks are `start`.
+    pub(super) fn after(start: &[u8], stream: R) -> Self {
+        let mut envelope = Self::new(stream);
+        envelope.hash.update(start);
+        envelope
     }
 
     /// Reads the end of an archive. Fails unless the archive is whole.
@@ -107,15 +115,30 @@ impl<R: Read> Read for Envelope<R> {
     }
 }
 
+/// Checks the checksum of an archive of `length` bytes, without unpacking it.
+///
+/// # Errors
+///
+/// If it is cut off, damaged, or not from an export.
+pub fn verify(length: u64, archive: impl BufRead) -> io::Result<()> {
+    let mut envelope = Envelope::new(archive);
+    let mut hashed = (&mut envelope).take(length.saturating_sub(BLOCK_BYTES as u64));
+    io::copy(&mut hashed, &mut io::sink())?;
+    envelope
+        .verify()
+        .map_err(|_| io::Error::other("it is cut off or damaged"))
+}
+
 /// Returns the first two blocks of an archive.
 pub(super) fn start(format: u32) -> Vec<u8> {
     let rest = format!("{COMMENT}{format}\n");
     // A record starts with its own length, which has two digits.
     let record = format!("{}{rest}", rest.len() + 2);
-    let mut header = Header::new_ustar();
-    header.set_entry_type(EntryType::XGlobalHeader);
-    header.set_size(record.len() as u64);
-    header.set_cksum();
+    let header = header(
+        EntryType::XGlobalHeader,
+        b"GlobalHeader",
+        record.len() as u64,
+    );
     [header.as_bytes().to_vec(), padded(record)].concat()
 }
 

@@ -9,10 +9,11 @@ use std::path::Path;
 
 use rustix::fs::{fgetxattr, flistxattr, readlinkat};
 use rustix::io::Errno;
-use tar::{Builder, EntryType, Header};
+use tar::{Builder, EntryType};
 use transfers::Contents;
 
 use super::envelope::{BLOCK_BYTES, Envelope};
+use super::headers;
 use super::walk::{Found, walk};
 use super::{BUFFER_BYTES, ENTRY_BYTES};
 use crate::image::files::is_portable;
@@ -23,7 +24,11 @@ const HEADERS_BYTES: u64 = 3 * BLOCK_BYTES as u64;
 const MAX_ATTRIBUTE_BYTES: usize = 64 << 10;
 
 /// Adds up the data in a volume, which may be in use.
-pub(super) fn measure(volume: &Path) -> io::Result<Contents> {
+///
+/// # Errors
+///
+/// If a file can't be read.
+pub fn measure(volume: &Path) -> io::Result<Contents> {
     let mut contents = Contents::default();
     walk(volume, |found| {
         let Some(kind) = kind(&found) else {
@@ -33,6 +38,7 @@ pub(super) fn measure(volume: &Path) -> io::Result<Contents> {
         let size = content_size(kind, found.metadata);
         let bytes = ENTRY_BYTES + size.min(found.metadata.blocks() * 512);
         contents.entries += 1;
+        contents.modified = (contents.modified).max(found.metadata.mtime().try_into().unwrap_or(0));
         contents.bytes = contents.bytes.saturating_add(bytes);
         let bytes = HEADERS_BYTES + size.next_multiple_of(BLOCK_BYTES as u64);
         contents.archive_bytes = contents.archive_bytes.saturating_add(bytes);
@@ -42,7 +48,11 @@ pub(super) fn measure(volume: &Path) -> io::Result<Contents> {
 }
 
 /// Writes the archive of a volume. After an error it has no checksum, so no import takes it.
-pub(super) fn pack(volume: &Path, archive: impl Write) -> io::Result<()> {
+///
+/// # Errors
+///
+/// If a file can't be read or changes meanwhile, or the archive can't be written.
+pub fn pack(volume: &Path, archive: impl Write) -> io::Result<()> {
     let mut builder = Builder::new(Envelope::create(archive)?);
     let mut buffer = vec![0; MAX_ATTRIBUTE_BYTES];
     walk(volume, |found| match kind(&found) {
@@ -87,21 +97,20 @@ fn append(
         ("gid".to_owned(), metadata.gid().to_string().into()),
         ("mtime".to_owned(), time.into()),
     ];
-    if let Some(first) = &found.first_link {
-        records.push(("linkpath".to_owned(), first.as_os_str().as_bytes().to_vec()));
-    } else if kind.is_symlink() {
-        let target = readlinkat(found.file, c"", Vec::new())?;
-        records.push(("linkpath".to_owned(), target.into_bytes()));
+    let target = match &found.first_link {
+        Some(first) => first.as_os_str().as_bytes().to_vec(),
+        None if kind.is_symlink() => readlinkat(found.file, c"", Vec::new())?.into_bytes(),
+        None => Vec::new(),
+    };
+    if !target.is_empty() {
+        records.push(("linkpath".to_owned(), target.clone()));
     } else if !kind.is_fifo() {
         records.extend(attributes(found.file, buffer)?);
     }
-    builder.append_pax_extensions(records.iter().map(|(key, value)| (&**key, &**value)))?;
+    headers::append_records(builder, &records)?;
 
-    let mut header = Header::new_ustar();
-    header.set_entry_type(kind);
-    header.set_mode(metadata.mode() & 0o7777);
-    header.set_size(size);
-    header.set_cksum();
+    let mut header = headers::header(kind, found.path.as_os_str().as_bytes(), size);
+    headers::describe(&mut header, metadata, &target);
     let capacity = usize::try_from(size).map_or(BUFFER_BYTES, |it| it.min(BUFFER_BYTES));
     let mut content = BufReader::with_capacity(capacity, found.file).take(size);
     builder.append(&header, &mut content)?;

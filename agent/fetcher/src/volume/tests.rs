@@ -11,6 +11,7 @@ use tempfile::{TempDir, tempdir};
 use transfers::{Losses, STAGED_ROOT, STAGING_FOLDER, Sender};
 
 use super::envelope::{Envelope, start};
+use super::headers::header;
 use super::pack::{measure, pack};
 use super::unpack::unpack;
 use super::walk::walk;
@@ -153,7 +154,7 @@ fn a_cut_off_damaged_foreign_or_newer_archive_is_refused() {
     for (bad, words) in [
         (archive[..archive.len() - 512].to_vec(), "cut off"),
         ([&archive[..], b"more"].concat(), "damaged"),
-        (archive[1024..].to_vec(), "not from `mesos volumes export`"),
+        (archive[1024..].to_vec(), "data follows its end"),
         ([&start(2), &archive[1024..]].concat(), "its format is 2"),
     ] {
         assert!(refusal(&bad).contains(words), "{}", refusal(&bad));
@@ -194,4 +195,87 @@ fn a_member_gets_no_setuid_file_of_another_owner() {
         0o755
     );
     assert_eq!(lost.setuid_bits, 1);
+}
+
+/// Returns an archive of another program with these entries, each with a type, a path and a target.
+fn plain(entries: &[(EntryType, &str, &str)]) -> Vec<u8> {
+    let mut builder = Builder::new(Vec::new());
+    for (kind, path, target) in entries {
+        let mut header = header(*kind, path.as_bytes(), 0);
+        header.as_old_mut().linkname[..target.len()].copy_from_slice(target.as_bytes());
+        header.set_mode(0o750);
+        header.set_mtime(1000);
+        header.set_cksum();
+        builder.append(&header, &[][..]).unwrap();
+    }
+    builder.into_inner().unwrap()
+}
+
+#[test]
+fn a_plain_archive_may_have_any_order_and_leave_folders_out() {
+    use EntryType::{Char, Directory, Regular};
+    let archive = plain(&[
+        (Regular, "a/b/one", ""),
+        (Directory, "c", ""),
+        (Directory, "a", ""),
+        (Regular, "c/two", ""),
+        (Char, "null", ""),
+    ]);
+    let (_kept, copy, lost) = import(&archive, 1 << 20, &Sender::Administrator).unwrap();
+    let properties =
+        ["a", "a/b", "a/b/one", "c", "c/two"].map(|it| copy.join(it).metadata().unwrap());
+    assert_eq!(
+        properties.each_ref().map(|it| it.mode() & 0o777),
+        [0o750, 0o755, 0o750, 0o750, 0o750]
+    );
+    assert_eq!(
+        (properties.map(|it| it.mtime()), lost.devices),
+        ([1000; 5], 1)
+    );
+    for length in (0..archive.len()).step_by(256) {
+        refusal(&archive[..length]);
+    }
+    assert!(refusal(&[&archive[..], &archive].concat()).contains("data follows its end"));
+    assert!(refusal(b"\x1f\x8b\x08").contains("decompress it first"));
+}
+
+#[test]
+fn no_entry_of_a_plain_archive_reaches_outside() {
+    use EntryType::{Directory, Regular, Symlink};
+    let outside = tempdir().unwrap();
+    let link = (Symlink, "link", outside.path().to_str().unwrap());
+    let before = listing(outside.path());
+    for entries in [
+        &[(Regular, "../file", "")][..],
+        &[link, (Regular, "link/file", "")],
+        &[link, (Regular, "link/folder/file", "")],
+        &[link, (Directory, "link", "")],
+    ] {
+        refusal(&plain(entries));
+    }
+    assert_eq!(listing(outside.path()), before);
+}
+
+#[test]
+fn each_header_has_a_name_and_numbers_as_busybox_needs_them() {
+    let volume = tempdir().unwrap();
+    symlink("target", volume.path().join("link")).unwrap();
+    let archive = archive_of(volume.path());
+    let mut reader = tar::Archive::new(&archive[..]);
+    let mut names = Vec::new();
+    for entry in reader.entries().unwrap().raw(true) {
+        let header = entry.unwrap().header().clone();
+        assert!(
+            header.uid().is_ok()
+                && header.gid().is_ok()
+                && header.mtime().is_ok()
+                && header.mode().is_ok()
+        );
+        assert_eq!(
+            header.link_name_bytes().is_some(),
+            header.entry_type().is_symlink()
+        );
+        names.push(header.path_bytes().len());
+    }
+    assert!(names.len() == 5 && !names.contains(&0), "{names:?}");
 }

@@ -1,23 +1,24 @@
 //! Unpacks a volume's archive into a staging folder that nobody else can enter.
 //!
-//! Each entry must be in a folder that an earlier entry has created, and none replaces another. So no path leads
-//! through a link, or out of that folder.
+//! Each entry must be in a folder that this archive has created, and none replaces another. So no path leads through a
+//! link, or out of that folder. In our own archives each folder is followed by its content. Other programs write entries
+//! in any order, and leave folders out.
 
 use std::ffi::OsStr;
 use std::fs::{self, DirBuilder, File, Permissions};
-use std::io::{self, BufRead, BufReader};
+use std::io::{self, BufRead, BufReader, Read};
 use std::os::fd::AsRawFd as _;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _, lchown};
 use std::path::{Component, Path, PathBuf};
 
 use nix::unistd::User;
-use rustix::fs::{Mode, OFlags, XattrFlags, lsetxattr, syncfs};
+use rustix::fs::{Mode, OFlags, Timespec, XattrFlags, lsetxattr, syncfs};
 use rustix::io::Errno;
 use rustix::process::geteuid;
 use transfers::{Losses, STAGED_ROOT, STAGING_FOLDER, Sender, UNFINISHED_MARK};
 
-use super::envelope::Envelope;
+use super::envelope::{self, BLOCK_BYTES, Envelope};
 use super::{ENTRY_BYTES, MAX_DEPTH, at};
 use crate::budget::Budget;
 use crate::extract::entry::{Dialect, Entry, Kind, Privileges, Sink};
@@ -25,15 +26,26 @@ use crate::extract::tar;
 use crate::image::files::{create, is_portable, set_time};
 
 const STAGING_MODE: u32 = 0o700;
+/// Mode of a folder for which an archive has no entry.
+const IMPLIED_MODE: u32 = 0o755;
 
 /// Unpacks and verifies an archive, and writes its files through to the disk. The volume's own files stay as they are.
 pub(super) fn unpack(
-    archive: impl BufRead,
+    mut archive: impl BufRead,
     volume: &Path,
     max_bytes: u64,
     sender: &Sender,
 ) -> io::Result<Losses> {
-    let mut envelope = Envelope::open(archive)?;
+    let mut start = Vec::new();
+    (&mut archive)
+        .take(2 * BLOCK_BYTES as u64)
+        .read_to_end(&mut start)?;
+    let is_plain = !envelope::is_start(&start)?;
+    if is_plain && (start.len() < BLOCK_BYTES || !tar::is_start(&start)) {
+        return Err(io::Error::other(
+            "it is no tar archive. If it is compressed, decompress it first",
+        ));
+    }
     let staging = create_staging(&volume.join(STAGING_FOLDER))?;
     let mut tree = Tree {
         // The volume's owner can rename the staging folder, so its path is not used again.
@@ -42,16 +54,52 @@ pub(super) fn unpack(
         rights: Rights::of(sender)?,
         folders: Vec::new(),
         lost: Losses::default(),
+        is_plain,
     };
-    // This reader takes no byte too many, since the last block is not part of the hash.
-    tar::unpack(BufReader::with_capacity(1, &mut envelope), &mut tree)?;
-    envelope.verify()?;
+    if is_plain {
+        // An archive has no checksum, but it ends with two empty blocks. Reading beyond them shows a cut.
+        let mut rest = start.as_slice().chain(archive).chain(CutOff);
+        tar::unpack(&mut rest, &mut tree)?;
+        check_only_padding(rest.into_inner().0)?;
+    } else {
+        let mut envelope = Envelope::after(&start, archive);
+        // This reader takes no byte too many, since the last block is not part of the hash.
+        tar::unpack(BufReader::with_capacity(1, &mut envelope), &mut tree)?;
+        envelope.verify()?;
+    }
     if tree.folders.is_empty() {
-        return Err(io::Error::other("it has no entry for the volume itself"));
+        return Err(io::Error::other("it is empty"));
     }
     tree.leave_folders(0)?;
     syncfs(&staging)?;
     Ok(tree.lost)
+}
+
+/// A stream that fails each read.
+struct CutOff;
+
+impl Read for CutOff {
+    fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+        self.fill_buf().map(<[u8]>::len)
+    }
+}
+
+impl BufRead for CutOff {
+    fn fill_buf(&mut self) -> io::Result<&[u8]> {
+        Err(io::Error::other("it is cut off"))
+    }
+
+    fn consume(&mut self, _: usize) {}
+}
+
+/// Fails if a second archive follows, whose files would be left out.
+fn check_only_padding(rest: impl BufRead) -> io::Result<()> {
+    for byte in rest.bytes() {
+        if byte? != 0 {
+            return Err(io::Error::other("data follows its end"));
+        }
+    }
+    Ok(())
 }
 
 fn create_staging(path: &Path) -> io::Result<File> {
@@ -108,14 +156,25 @@ impl Rights {
     }
 }
 
+/// A folder that may get further entries.
+struct OpenFolder {
+    /// Its path in the volume.
+    path: PathBuf,
+    /// The properties that it is yet to get. `None` if it has them, and only needs its time back.
+    entry: Option<Entry>,
+    modified: Option<Timespec>,
+}
+
 /// The files of an archive while they are created.
 struct Tree {
     root: PathBuf,
     budget: Budget,
     rights: Rights,
     /// The folders from the root to the latest entry. Each gets its properties after its content.
-    folders: Vec<Entry>,
+    folders: Vec<OpenFolder>,
     lost: Losses,
+    /// Whether the archive is from another program.
+    is_plain: bool,
 }
 
 impl Sink for Tree {
@@ -142,7 +201,10 @@ impl Tree {
     ) -> io::Result<()> {
         self.budget.take_bytes(ENTRY_BYTES)?;
         let inside = inside(&entry.path)?;
-        let is_parent = |it: &Entry| inside.parent() == Some(&it.path);
+        if self.is_plain {
+            self.enter_folders_of(&inside, entry)?;
+        }
+        let is_parent = |it: &OpenFolder| inside.parent() == Some(&it.path);
         match (self.folders.iter().rposition(is_parent), &entry.kind) {
             (Some(depth), _) if depth < MAX_DEPTH => self.leave_folders(depth + 1)?,
             (None, Kind::Folder) if self.folders.is_empty() && inside.parent().is_none() => {}
@@ -154,13 +216,20 @@ impl Tree {
         }
         let path = self.root.join(&inside);
         match &entry.kind {
+            Kind::Device(..) if self.is_plain => {
+                self.lost.devices += 1;
+                Ok(())
+            }
             Kind::Device(..) => Err(io::Error::other("devices are not unpacked")),
             Kind::HardLink(target) => fs::hard_link(self.link_target(target)?, path),
             Kind::Folder => {
-                fs::create_dir(path)?;
-                self.folders.push(Entry {
+                if !(self.is_plain && path.symlink_metadata().is_ok_and(|it| it.is_dir())) {
+                    fs::create_dir(path)?;
+                }
+                self.folders.push(OpenFolder {
                     path: inside,
-                    ..entry.clone()
+                    entry: Some(entry.clone()),
+                    modified: None,
                 });
                 Ok(())
             }
@@ -171,6 +240,60 @@ impl Tree {
                 self.describe(&path, entry)
             }
         }
+    }
+
+    /// Makes the folders above a path the open ones. A missing one gets the owner and the time of `entry`.
+    fn enter_folders_of(&mut self, inside: &Path, entry: &Entry) -> io::Result<()> {
+        let mut above: Vec<_> = inside.ancestors().skip(1).take(MAX_DEPTH + 1).collect();
+        above.reverse();
+        let open = self
+            .folders
+            .iter()
+            .zip(&above)
+            .take_while(|(open, path)| open.path == **path)
+            .count();
+        self.leave_folders(open)?;
+        if above.len() > MAX_DEPTH {
+            return Err(io::Error::other("it is too deep"));
+        }
+        for folder in above.into_iter().skip(open) {
+            let path = self.root.join(folder);
+            let (entry, modified) = match path.symlink_metadata() {
+                Ok(it) if it.is_dir() => (
+                    None,
+                    Some(Timespec {
+                        tv_sec: it.mtime(),
+                        tv_nsec: it.mtime_nsec(),
+                    }),
+                ),
+                Ok(_) => return Err(io::Error::other("its path has a link or a file")),
+                Err(_) => {
+                    self.budget.take_bytes(ENTRY_BYTES)?;
+                    fs::create_dir(path)?;
+                    let privileges = Privileges {
+                        attributes: Vec::new(),
+                        ..entry.privileges
+                    };
+                    let (path, modified) = (folder.to_owned(), entry.modified);
+                    (
+                        Some(Entry {
+                            path,
+                            kind: Kind::Folder,
+                            mode: IMPLIED_MODE,
+                            modified,
+                            privileges,
+                        }),
+                        None,
+                    )
+                }
+            };
+            self.folders.push(OpenFolder {
+                path: folder.to_owned(),
+                entry,
+                modified,
+            });
+        }
+        Ok(())
     }
 
     /// Returns the path of a hard link's target, unless that leads through a symbolic link.
@@ -187,7 +310,13 @@ impl Tree {
     /// Completes the folders beyond the first `count`.
     fn leave_folders(&mut self, count: usize) -> io::Result<()> {
         for folder in self.folders.split_off(count).iter().rev() {
-            self.describe(&self.root.join(&folder.path), folder)?;
+            let path = self.root.join(&folder.path);
+            match &folder.entry {
+                Some(entry) => self.describe(&path, entry)?,
+                None => folder
+                    .modified
+                    .map_or(Ok(()), |time| set_time(&path, time))?,
+            }
         }
         Ok(())
     }
