@@ -198,6 +198,9 @@ pub async fn start(
         let probe_port = containers.isolators.networks.probe_port;
         crate::group_networks::start(&ports.containerizer, probe_port, &node)?;
     }
+    if let Some(files) = ports.disk.volume_files(&published.load().config) {
+        crate::volume_copies::start(&published, files, &node)?;
+    }
     let files = FileRoots::new(authorization).with_sandboxes(ports.disk.stored_sandboxes());
     if let Some(log) = logging::file() {
         files.attach_log(log, "/slave/log");

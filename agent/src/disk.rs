@@ -11,7 +11,7 @@ use std::time::{Duration, Instant, SystemTime};
 use std::{fmt, io, thread};
 
 use agent_core::input::FoundSandbox;
-use agent_core::{DiskAmount, DiskSpace, VolumeFolder};
+use agent_core::{Config, DiskAmount, DiskSpace, VolumeFolder};
 use daemon::store::keep_private;
 use files::sandboxes::{SandboxOwner, Sandboxes};
 use model::AgentId;
@@ -20,6 +20,7 @@ use rustix::io::Errno;
 use thiserror::Error;
 use tokio::task::spawn_blocking;
 
+use crate::volume_copies::{RealVolumeFiles, VolumeFiles};
 use ballast::Ballast;
 pub use volumes::SourceError;
 pub(crate) use volumes::{create_durably, is_volume_open, prepare_sources};
@@ -90,6 +91,11 @@ pub trait Disk: Send + Sync + fmt::Debug {
 
     /// Deletes the data of volumes, if there is any. The result survives a power failure.
     fn erase_volumes(&self, folders: Vec<VolumeFolder>) -> Answer<()>;
+
+    /// Returns the access to the files in volumes. Without it, the agent neither copies nor describes volumes.
+    fn volume_files(&self, _config: &Arc<Config>) -> Option<Arc<dyn VolumeFiles>> {
+        None
+    }
 }
 
 /// This machine's disk, with a work directory that no other agent uses.
@@ -158,6 +164,10 @@ impl RealDisk {
 }
 
 impl Disk for RealDisk {
+    fn volume_files(&self, config: &Arc<Config>) -> Option<Arc<dyn VolumeFiles>> {
+        Some(Arc::new(RealVolumeFiles(Arc::clone(config))))
+    }
+
     fn usage(&self, path: &Path) -> Answer<f64> {
         let path = path.to_owned();
         aside(move || {
@@ -264,7 +274,7 @@ impl Disk for RealDisk {
     }
 }
 
-fn aside<T: Send + 'static>(
+pub(crate) fn aside<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, String> + Send + 'static,
 ) -> Answer<T> {
     let working = spawn_blocking(work);

@@ -32,7 +32,7 @@ mod unimplemented;
 mod upload_cache;
 mod upload_downloads;
 mod usage;
-mod volume_transfers;
+mod volume_copies;
 mod work_dir;
 
 pub use checkpoints::{CheckpointError, Checkpoints, FileCheckpoints, MemoryCheckpoints, Writing};
@@ -45,4 +45,5 @@ pub use options::{OptionError, Options};
 pub use ports::{Ports, PortsError};
 pub use program::{advise, main, read_options, start_real};
 pub use takeover::TakeoverError;
+pub use volume_copies::{ArchiveStream, FolderChange, FolderState, Packer, VolumeFiles};
 pub use work_dir::{WorkDirError, create_work_dir};

@@ -55,7 +55,7 @@ pub(crate) fn publish(
     executor::publish(published, about, context);
     reads::publish(published, about, context);
     containers::publish(&gauge, context);
-    volumes::publish(published, &about.authorization, context);
+    volumes::publish(&about.authorization, context);
     // A simulated agent has no machine to measure.
     let (node, sampler) = (context.node(), Sampler::new(published, containerizer));
     if matches!(node.world(), World::Real)

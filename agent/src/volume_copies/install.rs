@@ -60,13 +60,11 @@ pub(super) fn is_marked(volume: &Path) -> io::Result<bool> {
     fs::exists(volume.join(UNFINISHED_MARK))
 }
 
-/// Keeps tasks away from a volume, also after a power cut. Returns `false` if an earlier import has left the mark.
-pub(super) fn mark(volume: &Path) -> io::Result<bool> {
+/// Keeps tasks away from a volume, also after a power cut.
+pub(super) fn mark(volume: &Path) -> io::Result<()> {
     match fs::create_dir(volume.join(UNFINISHED_MARK)) {
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(false),
-        created => created
-            .and_then(|()| File::open(volume)?.sync_all())
-            .map(|()| true),
+        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
+        _ => File::open(volume)?.sync_all(),
     }
 }
 
@@ -147,7 +145,8 @@ mod tests {
         for (folder, mode) in [(work.path(), 0o755), (volume, 0o750), (&staged, 0o777)] {
             fs::set_permissions(folder, Permissions::from_mode(mode)).unwrap();
         }
-        assert!(mark(volume).unwrap() && !mark(volume).unwrap());
+        mark(volume).and_then(|()| mark(volume)).unwrap();
+        assert!(is_marked(volume).unwrap());
         assert!(!has_data(volume).unwrap());
         fs::write(volume.join("db"), "old").unwrap();
         assert!(has_data(volume).unwrap());

@@ -6,24 +6,22 @@ use std::os::unix::net;
 use std::path::Path;
 use std::process::{Child, Command};
 
-use serde::de::DeserializeOwned;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use futures_util::future::LocalBoxFuture;
+use tokio::io::AsyncReadExt as _;
 use tokio::net::UnixStream;
 use tokio::task::{JoinHandle, spawn_blocking};
 use transfers::{FETCHER_ARGUMENT, Order};
 
-use super::TransferError;
+use super::{ArchiveStream, Packer};
 
 /// Maximum size of a result. It may quote a path from an archive.
 const MAX_RESULT_BYTES: u64 = 8 << 20;
-/// Maximum number of characters of a reason that a client gets.
-const MAX_REASON_CHARS: usize = 1000;
 
 /// A running fetcher. Dropping it kills the fetcher.
 pub(super) struct Fetcher {
     child: Option<Child>,
     /// Its standard input and output.
-    pub(super) data: UnixStream,
+    data: UnixStream,
     result: UnixStream,
 }
 
@@ -45,28 +43,26 @@ impl Fetcher {
             result,
         })
     }
+}
 
-    /// Ends the fetcher's input, and waits for its result.
-    pub(super) async fn finish<T: DeserializeOwned>(&mut self) -> Result<T, TransferError> {
-        // This fails if the fetcher has ended already.
-        let _ = self.data.shutdown().await;
-        let (mut output, mut text) = ((&mut self.result).take(MAX_RESULT_BYTES), Vec::new());
-        output.read_to_end(&mut text).await?;
-        let shortened = |text: &str| text.chars().take(MAX_REASON_CHARS).collect::<String>();
-        match serde_json::from_slice::<Result<T, String>>(&text) {
-            Ok(result) => result.map_err(|it| TransferError::Refused(shortened(&it))),
-            Err(_) => {
-                let output = shortened(&String::from_utf8_lossy(&text));
-                Err(io::Error::other(format!("mesos-fetcher ended unexpectedly. {output}")).into())
-            }
-        }
+impl Packer for Fetcher {
+    fn archive(&mut self) -> &mut dyn ArchiveStream {
+        &mut self.data
     }
 
-    /// Kills the fetcher, and waits for its end.
-    pub(super) async fn kill(mut self) {
-        if let Some(child) = self.child.take() {
-            let _ = reap(child).await;
-        }
+    fn report(&mut self) -> LocalBoxFuture<'_, io::Result<Vec<u8>>> {
+        Box::pin(async {
+            let (mut output, mut text) = ((&mut self.result).take(MAX_RESULT_BYTES), Vec::new());
+            output.read_to_end(&mut text).await.map(|_| text)
+        })
+    }
+
+    fn kill(mut self: Box<Self>) -> LocalBoxFuture<'static, ()> {
+        Box::pin(async move {
+            if let Some(child) = self.child.take() {
+                let _ = reap(child).await;
+            }
+        })
     }
 }
 
