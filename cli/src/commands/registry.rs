@@ -24,7 +24,7 @@ impl Registry {
         match self {
             Self::Show(source) => show(source.read().await?),
             Self::Export(export) => export.write(&export.source.read::<Export>().await?),
-            Self::Restore(restore) => restore.write(restore.read::<Export>()?).await,
+            Self::Restore(restore) => restore.write(restore.read::<Export>()?.for_restore()).await,
         }
     }
 }

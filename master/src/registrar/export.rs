@@ -2,6 +2,7 @@
 
 use daemon_log::{Contents, LogError, Predecessor, Stamp, Subject};
 use messages::registry as proto;
+use messages::v1::DrainState;
 use runtime::Node;
 use serde::{Deserialize, Serialize};
 use zookeeper::ZooKeeper;
@@ -39,6 +40,29 @@ impl Export {
             saved: stamp.saved,
             registry,
         }
+    }
+
+    /// Returns the export as a restore stores it. Its unfinished drains count as finished, since they may have been
+    /// followed by new tasks. A master keeps a finished drain only if the agent is empty.
+    #[must_use]
+    pub fn for_restore(mut self) -> Self {
+        let admitted = self
+            .registry
+            .slaves
+            .iter_mut()
+            .flat_map(|it| &mut it.slaves);
+        let unreachable = self
+            .registry
+            .unreachable
+            .iter_mut()
+            .flat_map(|it| &mut it.slaves);
+        let drains = admitted
+            .map(|it| &mut it.drain_info)
+            .chain(unreachable.map(|it| &mut it.drain_info));
+        drains
+            .flatten()
+            .for_each(|it| it.set_state(DrainState::Drained));
+        self
     }
 }
 

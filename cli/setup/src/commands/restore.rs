@@ -261,7 +261,13 @@ impl Restore {
             Some(cluster),
         )?;
 
-        let (mut registry, mut export) = (contents.registry.take(), contents.state.take());
+        let (mut registry, mut export) = (
+            contents
+                .registry
+                .take()
+                .map(master::registrar::Export::for_restore),
+            contents.state.take(),
+        );
         if self.is_rehearsal {
             export = export.map(StateExport::for_rehearsal).transpose()?;
             // Otherwise the master would try the ports of the original's agents.

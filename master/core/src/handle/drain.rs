@@ -7,7 +7,7 @@ use messages::internal::DrainSlaveMessage;
 use messages::protocol::MasterToAgent;
 use messages::v1::agent_info::capability::Type as Capability;
 use messages::v1::master::call::DrainAgent;
-use messages::v1::{DrainConfig, DrainInfo, DrainState, DurationInfo};
+use messages::v1::{DrainConfig, DrainInfo, DrainState, DurationInfo, TaskState};
 use model::batch::Progress;
 use model::ids::AgentId;
 use model::task_state::TaskStateExt as _;
@@ -120,6 +120,21 @@ impl Master {
     /// Carries out the operators' plans for an agent that has just registered, or whose plans have
     /// changed.
     pub(crate) fn continue_maintenance(&mut self, turn: &mut Turn<'_, '_>, id: &AgentId) {
+        // Nothing starts on a drained agent. So it was reactivated after the backup from which the registry is restored.
+        if self
+            .agents
+            .get(id)
+            .is_some_and(|it| self.is_drained_but_working(it))
+        {
+            info!(agent = %id, "a drained agent returns with running tasks, so it counts as reactivated");
+            let operation = Operation::SetDeactivation {
+                agent: id.clone(),
+                deactivation: None,
+            };
+            self.writes.start(turn, operation, Stage::Background);
+            self.deactivation_set(turn, id, None);
+            return;
+        }
         // A drained agent returns with an ended task if the acknowledgement has not reached it.
         if let Some(agent) = self.agents.get(id).filter(|it| !self.are_tasks_drained(it))
             && let Some(mut deactivation) = agent.deactivation()
@@ -170,6 +185,16 @@ impl Master {
             let stage = Stage::Drained { agent: id.clone() };
             self.writes.start(turn, operation, stage);
         }
+    }
+
+    fn is_drained_but_working(&self, agent: &Agent) -> bool {
+        let drain = agent.deactivation().and_then(|it| it.drain);
+        let mut tasks = agent
+            .tasks()
+            .iter()
+            .filter_map(|(framework, task)| self.frameworks.get(framework)?.task(task));
+        drain.is_some_and(|it| it.state() == DrainState::Drained)
+            && tasks.any(|it| it.state() == TaskState::TaskRunning)
     }
 
     /// Returns whether an agent has no tasks, apart from those of batches whose ends the master has heard.

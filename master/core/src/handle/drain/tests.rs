@@ -115,20 +115,48 @@ fn some_agents_cannot_be_drained() {
 
 #[test]
 fn a_drained_agent_that_returns_with_an_ended_task_drains_again() {
+    let (world, agent) = return_after_drain(TaskState::TaskKilled);
+    assert_eq!(state(&world, &agent), DrainState::Draining);
+}
+
+#[test]
+fn a_drain_from_a_backup_is_dropped_if_the_agent_runs_tasks() {
+    let (mut world, agent) = return_after_drain(TaskState::TaskRunning);
+    assert!(
+        !world
+            .master
+            .agents
+            .view()
+            .deactivated()
+            .contains_key(&agent)
+    );
+    world.fail_over_from_storage();
+    assert!(
+        !world
+            .master
+            .agents
+            .view()
+            .deactivated()
+            .contains_key(&agent)
+    );
+}
+
+/// Lets a drained agent return to a new master with a task in this state.
+fn return_after_drain(task_state: TaskState) -> (World, AgentId) {
     let mut world = World::new();
     let (agent, (framework, _)) = (world.current_agent(), world.framework());
     world.change(drain(&agent, false));
     assert_eq!(state(&world, &agent), DrainState::Drained);
     world.fail_over_from_storage();
     let mut report = current_report(&agent, &resources_of(AGENT_RESOURCES));
-    let task = reported_task("t", &agent, &framework, TaskState::TaskKilled);
+    let task = reported_task("t", &agent, &framework, task_state);
     report.tasks.push(task);
     report.frameworks.push(FrameworkInfo {
         id: Some(framework.to_proto()),
         ..FrameworkInfo::default()
     });
     world.agent_says(1, AgentToMaster::Reregister(report));
-    assert_eq!(state(&world, &agent), DrainState::Draining);
+    (world, agent)
 }
 
 #[test]
