@@ -61,6 +61,9 @@ impl Entry {
                 let kill = |id| shorten(&format!("kill {id} ({then:?})"));
                 ids.iter().map(kill).collect()
             }
+            request::Request::Import(import) => {
+                vec![shorten(&format!("import into {:?}", import.target))]
+            }
             _ => Vec::new(),
         };
         self

@@ -56,9 +56,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         ("POST", ["kill", path @ ..]) => {
             Ok(Reply::empty_after(Request::KillRuns(job(state, path)?)))
         }
-        ("POST", ["abandon", path @ ..]) => {
-            Ok(Reply::empty_after(Request::Abandon(existing(state, path)?)))
-        }
+        ("POST", ["abandon", path @ ..]) => volume_moves::abandon(call, existing(state, path)?),
         ("POST", ["rebalance", path @ ..]) => Ok(Reply::empty_after(Request::Rebalance(service(
             state, path,
         )?))),
@@ -87,6 +85,10 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         ("DELETE", ["evacuate", agent]) => Ok(Reply::empty_after(Request::EndEvacuation(
             call.agent(agent)?,
         ))),
+        ("POST", ["preview-abandon", path @ ..]) => {
+            Ok(volume_moves::preview_abandon(existing(state, path)?))
+        }
+        (_, ["imports", rest @ ..]) => volume_moves::import(call, rest),
         ("GET", ["volumes"]) => ok(&Vec::from_iter(VolumeStatus::all(state))),
         ("DELETE", ["volumes", id]) => Ok(Reply::empty_after(Request::DestroyVolume((*id).into()))),
         (_, ["volumes", id, "move", step @ ..]) => volume_moves::serve(call, (*id).into(), step),

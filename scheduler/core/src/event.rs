@@ -42,8 +42,8 @@ pub enum Event {
     RunEnded(Name, FinishedRun),
     /// The master has reported a task that the restored state doesn't know.
     UnknownTask(TaskId),
-    /// This task is newer than the stored state, which now counts as a restored one.
-    OlderState(TaskId),
+    /// The task or volume with this description has shown that the stored state is out of date.
+    OlderState(String),
     /// A task whose agent is unreachable will be killed if it returns, for this reason.
     KilledUnreachable(TaskId, String),
     /// A task is killed because no instance has it.

@@ -29,7 +29,7 @@ pub use ids::{DeploymentId, InstanceId, MoveId, VolumeId};
 pub use name::{BadName, Name};
 pub use placement::{join_arguments, reserved_for, shell_word};
 pub use scheduler::{
-    CheckId, CheckRef, Config, Effect, Groups, Input, MAX_PAST_DEPLOYMENTS, MAX_REVISIONS,
-    ProbeRequest, ProbeResult, Scheduler, TaskRef,
+    CheckId, CheckRef, Config, Effect, Groups, Input, MAX_GIVEN_UP_TASKS, MAX_PAST_DEPLOYMENTS,
+    MAX_REVISIONS, ProbeRequest, ProbeResult, Scheduler, TaskRef,
 };
 pub use time::{Timestamp, Version};

@@ -10,7 +10,7 @@ use thiserror::Error;
 
 use crate::spec::{Problem, Spec};
 use crate::state::{Deployment, DeploymentId, SecretValue};
-use crate::{MoveId, Name, Version, VolumeId};
+use crate::{InstanceId, MoveId, Name, Version, VolumeId};
 
 /// A request of a user. It takes effect as a whole or not at all.
 #[derive(Debug, Clone, PartialEq)]
@@ -58,6 +58,12 @@ pub enum Request {
     DestroyVolume(VolumeId),
     /// Takes a step in moving the instance that has this volume to another agent.
     MoveVolumes(VolumeId, MoveStep),
+    /// Begins an import into volumes that have no copy within reach. Its further steps are those of a move.
+    Import(Import),
+    /// Asks which copies [`Self::Abandon`] would go on without. Changes nothing.
+    PreviewAbandon(Name),
+    /// The same as [`Self::Abandon`], unless that would go on without other copies than these.
+    AbandonOnly(Name, Vec<VolumeId>),
     /// Lets the versions of the canaries of a service or group replace the old ones.
     Promote(Name),
     /// Ends the backoff of a service.
@@ -79,6 +85,47 @@ pub enum Request {
     PutSecret(Name, SecretValue),
     /// Removes a secret that no workload uses.
     RemoveSecret(Name),
+}
+
+/// The wish for new copies, which the client then fills.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Import {
+    /// The volumes that get them.
+    pub target: ImportTarget,
+    /// The ID of their agent, unless the scheduler may choose.
+    #[serde(default)]
+    pub to: Option<AgentId>,
+    /// The size of a group's volume that no definition gives one.
+    #[serde(default)]
+    pub megabytes: Option<u64>,
+}
+
+/// The volumes of an import.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ImportTarget {
+    /// A volume of a group. No definition needs to name it yet.
+    Group {
+        /// The group.
+        group: Name,
+        /// The volume's name in it.
+        name: String,
+    },
+    /// All own volumes of an instance.
+    Instance {
+        /// Its service or job.
+        workload: Name,
+        /// Its ID. `None` adds an instance.
+        id: Option<InstanceId>,
+    },
+}
+
+impl ImportTarget {
+    /// Returns the name of the group, service or job.
+    pub fn owner(&self) -> &Name {
+        let (Self::Group { group: name, .. } | Self::Instance { workload: name, .. }) = self;
+        name
+    }
 }
 
 /// A step of a move of volumes. Each but the last two renews the move's lease.
@@ -270,6 +317,10 @@ pub struct Accepted {
     pub deployment: Option<Arc<Deployment>>,
     /// The number of the run that a trigger has made due.
     pub run: Option<u64>,
+    /// The ID of the move that an import has begun.
+    pub import: Option<MoveId>,
+    /// The copies that a preview has found at stake.
+    pub copies: Vec<VolumeId>,
 }
 
 impl Accepted {
@@ -277,7 +328,7 @@ impl Accepted {
         Self {
             version,
             deployment,
-            run: None,
+            ..Self::default()
         }
     }
 }

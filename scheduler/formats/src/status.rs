@@ -19,7 +19,7 @@ use scheduler_core::proxy::Protocol;
 use scheduler_core::spec::{Command, Count, Job, PodContainer, Task, Trigger};
 use scheduler_core::state::{
     Availability, ContainerTask, Deployment, FinishedInstance, FinishedRun, Instance, Obstacle,
-    Outcome, Phase, PortFault, RunResult, Stage, State, Workload,
+    Outcome, Phase, PortFault, RunResult, Stage, State, VolumeName, Workload,
 };
 use scheduler_core::{DeploymentId, Timestamp, shell_word};
 use serde::{Deserialize, Serialize};
@@ -30,7 +30,7 @@ pub use evacuation::Evacuation;
 pub use history::VersionStatus;
 pub use reasons::Demand;
 pub use volume_moves::MoveStatus;
-pub use volumes::VolumeStatus;
+pub use volumes::{CopyAtStake, VolumeStatus};
 
 use crate::chronos::schedule_of;
 use summaries::{advice, job_summary, obstacle_summary, service_summary, waiting_summary};
@@ -94,6 +94,12 @@ pub struct Status {
     pub has_volumes: bool,
     /// Whether all of these belong to its group, and so stay when it is removed.
     pub has_only_group_volumes: bool,
+    /// The full names of its group's volumes that it names.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub group_volumes: Vec<String>,
+    /// The services and jobs that it uses, or starts after.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub after: Vec<String>,
     /// Whether it is a volume of a group that nothing names any more.
     pub is_volume: bool,
     /// Its current version.
@@ -287,7 +293,7 @@ impl Status {
         });
         let fault = workload.port_fault.as_ref();
         summary.extend(fault.map(port_faults::summary));
-        let advice = obstacle.and_then(|it| advice(workload, it));
+        let advice = obstacle.and_then(|it| advice(workload, state, it));
         let misplaced =
             volume_moves::contradiction(workload, &spec.task).filter(|_| !workload.is_removed);
         if misplaced.is_some() {
@@ -352,6 +358,18 @@ impl Status {
             has_volumes: spec.task.has_persistent_volumes()
                 || state.has_own_volumes(&workload.name),
             has_only_group_volumes: spec.task.needs_placeholder(),
+            group_volumes: (spec.task.group_volumes())
+                .filter_map(|it| {
+                    Some(VolumeName::in_group_of(&workload.name, it.name)?.to_string())
+                })
+                .collect(),
+            after: (spec
+                .dependencies()
+                .iter()
+                .chain(spec.jobs_before())
+                .chain(spec.uses()))
+            .map(ToString::to_string)
+            .collect(),
             version: workload.current.version.to_string(),
             command: command(&spec.task),
             published: addresses::published(workload, Protocol::Tcp),

@@ -13,6 +13,7 @@ use scheduler_core::event::Event;
 use scheduler_core::state::{Outcome, State};
 use scheduler_core::{CheckId, Effect, Input, ProbeRequest, TaskRef};
 use tracing::{info, warn};
+use transfers::descriptions;
 
 use super::leader::Leader;
 use super::probe;
@@ -69,6 +70,13 @@ impl Leader {
                 }
                 context.send(&actor, update);
             }
+            Effect::Describe(agent, request) => {
+                let actor = Pid::new(descriptions::ACTOR, agent);
+                // The link tells whether the agent has that actor.
+                context.link(&actor);
+                context.send(&actor, request);
+            }
+            Effect::ListTasks => self.list_tasks(context),
             Effect::ListAgents => self.list_agents(context),
             Effect::Probe(check, request) => self.probe(check, request, context),
         }
@@ -129,8 +137,7 @@ impl Leader {
 
     /// Asks the master for its agents and quotas. Offers only tell what is free, not what exists.
     fn list_agents(&mut self, context: &mut Context<'_, Self>) {
-        let (node, master) = (context.node().clone(), self.master().unwrap_or_default());
-        let cluster = Cluster::on(node, &master, self.authorization.clone());
+        let cluster = self.cluster(context);
         let list = async move { tokio::join!(cluster.agents(), cluster.quotas()) };
         context.run(list, |leader, (agents, quotas), context| {
             // A master that refuses this call still enforces its quota.
@@ -148,6 +155,23 @@ impl Leader {
             leader.has_listed_agents = agents.is_ok();
             leader.feed(Input::Agents(agents.ok().map(all_agents)), context);
         });
+    }
+
+    fn list_tasks(&self, context: &mut Context<'_, Self>) {
+        let cluster = self.cluster(context);
+        context.run(
+            async move { cluster.tasks().await },
+            |leader, listed, context| {
+                // Without them, `mesos state adopt` still works.
+                let tasks = listed.map(|it| it.tasks).unwrap_or_default();
+                leader.feed(Input::Tasks(tasks), context);
+            },
+        );
+    }
+
+    fn cluster(&self, context: &Context<'_, Self>) -> Cluster {
+        let (node, master) = (context.node().clone(), self.master().unwrap_or_default());
+        Cluster::on(node, &master, self.authorization.clone())
     }
 
     fn probe(&self, check: CheckId, request: ProbeRequest, context: &mut Context<'_, Self>) {
@@ -218,8 +242,10 @@ fn log(event: &Event) {
         Event::UnknownTask(task) => {
             warn!(%task, "the restored state doesn't know this task: see `mesos state unknown`")
         }
-        Event::OlderState(task) => {
-            warn!(%task, "the stored state is older than this task, so it counts as restored from a backup")
+        Event::OlderState(sign) => {
+            warn!(
+                "the stored state is older than the {sign}, so it counts as restored from a backup"
+            )
         }
         Event::KilledUnreachable(task, reason) => {
             info!(%task, reason, "an unreachable task will be killed if it returns")

@@ -20,6 +20,7 @@ use scheduler_core::state::State;
 use scheduler_core::{Effect, Input, Scheduler, Timestamp};
 use tokio::sync::{Semaphore, oneshot};
 use tracing::{debug, warn};
+use transfers::descriptions::{self, Described};
 
 use super::Options;
 use super::candidate::{Failed, GroupsChanged};
@@ -280,6 +281,12 @@ impl Actor for Leader {
                     leader.feed(Input::NetworksReported(from.address, Some(report)), context);
                 },
             )
+            .on(
+                "The copies of volumes on an agent.",
+                |leader, from, described: Described, context| {
+                    leader.feed(Input::Described(from.address, Some(described)), context);
+                },
+            )
             .on_local(
                 "The release of a proxy.",
                 |leader, _, message: Introduced, _| leader.proxies.note_release(message),
@@ -310,6 +317,9 @@ impl Actor for Leader {
     fn exited_with(&mut self, peer: &Pid, reason: ExitReason, context: &mut Context<'_, Self>) {
         if reason == ExitReason::Unknown && *peer == Pid::new(group_network::ACTOR, peer.address) {
             self.feed(Input::NetworksReported(peer.address, None), context);
+        }
+        if reason == ExitReason::Unknown && *peer == Pid::new(descriptions::ACTOR, peer.address) {
+            self.feed(Input::Described(peer.address, None), context);
         }
     }
 

@@ -66,6 +66,11 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "Persistent volumes that are to be destroyed, and are not known to be gone.",
     ),
     Description::gauge(
+        "scheduler/tasks_given_up",
+        "scheduler_tasks_given_up",
+        "Tasks that count as ended without a word from their agents, and are killed if they return.",
+    ),
+    Description::gauge(
         "scheduler/state_unusable",
         "scheduler_state_unusable",
         "1 if this scheduler could not take over, because its key or version doesn't fit the state.",

@@ -261,6 +261,7 @@ impl Options {
                 variable,
             )?,
             core: Config {
+                name: flags.get("name")?,
                 role,
                 groups: groups(flags)?,
                 principal: login.principal.clone(),

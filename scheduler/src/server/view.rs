@@ -92,6 +92,7 @@ impl View {
             ("tasks_waiting", waiting.map(|it| it.count as usize).sum()),
             ("volumes", volumes.flat_map(|it| it.kept()).count()),
             ("volumes_discarded", state.discarded_volumes.len()),
+            ("tasks_given_up", state.given_up.len()),
         ];
         counts
             .map(|(name, count)| (format!("scheduler/{name}"), count as f64))

@@ -71,7 +71,10 @@ impl Rights {
                     self.in_team_of(name).run(name, it.spec(), facts)
                 })
             }
+            Request::Import(import) => self.change(import.target.owner()),
             Request::Abandon(name)
+            | Request::PreviewAbandon(name)
+            | Request::AbandonOnly(name, _)
             | Request::Rebalance(name)
             | Request::Promote(name)
             | Request::ResetDelay(name)

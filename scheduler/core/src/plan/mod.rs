@@ -163,10 +163,15 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
     let mut own = plan_instances(workload, situation, &mut routes);
     stop_slow_launches(workload, situation, &mut own);
     own.is_delayed = (workload.delay).is_some_and(|it| !own.has_come(it.until, situation.now));
-    let at_group = situation.pinning.admit(workload, &mut own);
-    let moving = withhold_moving(situation, &mut own.launch);
-    let (launch, unknown) = situation.unknown.admit(workload, own.launch);
     let obstacle = |it: &Instance| situation.volume_obstacles.get(&it.id).cloned();
+    let absence = on_volumes(workload, &own.launch).find_map(obstacle);
+    let at_group = match (situation.pinning.admit(workload, &mut own), absence) {
+        // Nothing can be moved from an agent that is away.
+        (Some(Obstacle::VolumesApart(..)), away @ Some(Obstacle::AgentAway(_))) => away,
+        (at_group, _) => at_group,
+    };
+    let moving = withhold_moving(workload, situation, &mut own.launch);
+    let (launch, unknown) = situation.unknown.admit(workload, own.launch);
     let at_volumes = on_volumes(workload, &launch).find_map(obstacle);
     // Whoever waits for the deployment will connect next.
     let is_arriving = own.progress == Progress::Done && workload.stage != Stage::Done;
@@ -245,10 +250,17 @@ fn stop_slow_launches(workload: &Workload, situation: &Situation<'_>, plan: &mut
 }
 
 /// Removes the launches of the instances whose volumes are being copied. Returns the reason if there were any.
-fn withhold_moving(situation: &Situation<'_>, launches: &mut Vec<Launch>) -> Option<Obstacle> {
+fn withhold_moving(
+    workload: &Workload,
+    situation: &Situation<'_>,
+    launches: &mut Vec<Launch>,
+) -> Option<Obstacle> {
+    let mut all = situation.moving.iter();
+    // An import is about to add the instance that a new one would stand in for.
+    let imported = all.find(|(id, _)| !workload.instances.contains_key(**id));
     let destination = |launch: &Launch| match launch {
         Launch::Again(id) => situation.moving.get(id),
-        Launch::New | Launch::Run(_) => None,
+        Launch::New | Launch::Run(_) => imported.map(|(_, host)| host),
     };
     let host = launches.iter().find_map(destination)?;
     launches.retain(|it| destination(it).is_none());

@@ -1,17 +1,21 @@
 //! The launches that must wait because the cluster may have tasks and volumes that the state doesn't know.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Launch;
-use crate::Timestamp;
-use crate::spec::{PLACEHOLDER_PATH, Service};
+use crate::spec::Service;
 use crate::state::{Obstacle, Restored, Workload, instance_of};
+use crate::{InstanceId, Timestamp, VolumeId};
 
 /// The facts about such tasks and volumes.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Unknown<'a> {
     /// Those that were found, unless the workload has abandoned them.
     pub(crate) restored: Option<&'a Restored>,
+    /// An unknown copy that may hold the data which a new instance would lack.
+    pub(crate) stray: Option<&'a VolumeId>,
+    /// For each instance in doubt, an unknown copy that may be later than its own.
+    pub(crate) rivals: BTreeMap<&'a InstanceId, &'a VolumeId>,
     /// Whether the master has not begun its report of all tasks or, after a restore, may not have ended it.
     pub(crate) is_early: bool,
     /// The next time by which the master will have answered a request for all tasks. `None` if all are answered.
@@ -65,13 +69,22 @@ impl Unknown<'_> {
         if !tasks.is_empty() && !launches.contains(&Launch::New) {
             launches.truncate(count.saturating_sub(taken));
         }
+        let rival_of = |launch: &Launch| match launch {
+            Launch::Again(id) => self.rivals.get(id),
+            Launch::New | Launch::Run(_) => None,
+        };
+        let rival = launches
+            .iter()
+            .find_map(rival_of)
+            .map(|&id| Obstacle::UnknownVolume(id.clone()));
+        launches.retain(|it| rival_of(it).is_none());
         let is_new = |it: &Launch| !matches!(it, Launch::Again(_));
         let has_new = launches.iter().any(is_new);
         let against_new = has_new.then(|| self.against_new(restored, workload));
         let against_new = against_new.flatten();
         launches.retain(|it| !is_new(it) || against_new.is_none());
         let task = tasks.first().map(|&id| Obstacle::UnknownTask(id.clone()));
-        (launches, task.or(against_new))
+        (launches, task.or(rival).or(against_new))
     }
 
     /// Returns why a new instance might double a singleton, or start on an empty volume beside its data.
@@ -81,10 +94,7 @@ impl Unknown<'_> {
         if paths.is_empty() && !spec.service().is_some_and(Service::is_singleton) {
             return None;
         }
-        let mut volumes = restored.volumes.iter();
-        if let Some((id, _)) =
-            volumes.find(|(_, it)| it.path != PLACEHOLDER_PATH && paths.contains(&it.path))
-        {
+        if let Some(id) = self.stray {
             return Some(Obstacle::UnknownVolume(id.clone()));
         }
         if restored.absent.is_none() || (!paths.is_empty() && !self.has_agents) {

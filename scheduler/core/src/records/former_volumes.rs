@@ -187,6 +187,7 @@ fn add_copies(
             since: moving.since,
             stage: moving.stage.clone(),
             is_import: false,
+            megabytes: None,
         });
     }
     let destination = moving.copy.as_ref()?;

@@ -10,6 +10,7 @@
 //! | `workload/NAME@finished/ID` | an instance that has finished |
 //! | `copies/OWNER@INSTANCE/NAME` | a volume with its copies. That of a group has no instance |
 //! | `deployment/ID`, `group/NAME`, `volume/ID` | a deployment, a group, a discarded copy |
+//! | `given-up/TASK` | the time when a task was given up |
 //! | `network/GROUP` | the list of a private network |
 //! | `restored` | the tasks and volumes that a restored state doesn't know |
 //! | `secret/NAME` | the time of the change in 8 bytes, then the value |
@@ -24,8 +25,8 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
-use model::FrameworkId;
 use model::release::{NewerFormat, check_format};
+use model::{FrameworkId, TaskId};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -45,7 +46,7 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// Format 7 has added uploaded files, jobs that resume or have volumes, moves of volumes, the uptime, the agents of finished runs,
 /// private networks, the settings, defaults and declarations of images, files at absolute paths, and checks without a shell.
 /// It also has jobs that run on deployment, finished instances, waits for a start, volumes of groups or without a size,
-/// and checks that only gate. Format 8 has added the records of volumes.
+/// and checks that only gate. Format 8 has added the records of volumes and of the tasks that were given up.
 const FORMAT: u32 = 8;
 
 /// Earlier formats stored the copies of volumes with instances.
@@ -249,6 +250,9 @@ pub(crate) fn changes(
     for (id, _, volume) in differences(&old.discarded_volumes, &new.discarded_volumes) {
         writes.push(Write::json(format!("volume/{id}"), volume));
     }
+    for (task, _, time) in differences(&old.given_up, &new.given_up) {
+        writes.push(Write::json(format!("given-up/{task}"), time));
+    }
     for (name, _, secret) in differences(&old.secrets, &new.secrets) {
         let value = secret.map(|it| [&it.changed.0.to_be_bytes()[..], &it.value.0].concat());
         writes.push(Write {
@@ -412,6 +416,7 @@ pub fn load(records: &Records) -> Result<State, RecordError> {
             }
             ("group", rest) => drop(state.groups.insert(name(rest)?, parse(key, value)?)),
             ("network", rest) => drop(state.networks.insert(name(rest)?, parse(key, value)?)),
+            ("given-up", task) => drop(state.given_up.insert(task.into(), parse(key, value)?)),
             ("copies", _) => {
                 let volume: Arc<Volume> = parse(key, value)?;
                 state.volumes.insert(volume.name.clone(), volume);
@@ -439,10 +444,28 @@ pub fn load(records: &Records) -> Result<State, RecordError> {
     if format < FIRST_FORMAT_WITH_VOLUMES {
         let former = state.clone();
         former_volumes::migrate(&mut state, records)?;
+        migrate_given_up(&mut state, records)?;
         let all = former.workloads.keys().cloned().collect();
         state.migration = Migration(changes(&former, &state, &all, false).into());
     }
     Ok(state)
+}
+
+/// Takes over the tasks that were given up during a restore. Earlier formats recorded no others.
+fn migrate_given_up(state: &mut State, records: &Records) -> Result<(), RecordError> {
+    #[derive(Deserialize)]
+    struct FormerRestored {
+        #[serde(default)]
+        given_up: Vec<TaskId>,
+    }
+    if let Some(value) = records.get(RESTORED_KEY) {
+        let former: FormerRestored = parse(RESTORED_KEY, value)?;
+        let time = state.launched;
+        state
+            .given_up
+            .extend(former.given_up.into_iter().map(|it| (it, time)));
+    }
+    Ok(())
 }
 
 fn load_workload(

@@ -54,6 +54,8 @@ pub(crate) enum Changed {
     VolumesNeedOffers,
     /// A volume of this group, or one of its consumers.
     GroupVolumes(Name),
+    /// What agents have said about their copies.
+    Descriptions,
     /// The proxies or their lists.
     Proxies,
     /// The state of this published port at some proxy.
@@ -103,6 +105,7 @@ impl Changed {
             | Self::Failures
             | Self::Proxies
             | Self::Unknown
+            | Self::Descriptions
             | Self::NetworkSupport => queue.add_cluster_watchers(),
             Self::Network(group) => queue.add(store.members_of(group).map(|it| &it.name)),
             Self::Routers(group) | Self::GroupVolumes(group) => {
@@ -130,6 +133,9 @@ impl Changed {
         match self {
             Self::Subscribed | Self::Groups | Self::VolumesNeedOffers => true,
             Self::AgentRestarted | Self::NetworkSupport | Self::DrainEnded(_) => true,
+            Self::Descriptions => {
+                (queue.iter()).any(|(_, it)| it.revision.spec.task.has_persistent_volumes())
+            }
             // The workload's constraints may now allow the task's agent.
             Self::TaskEnded(name) => queue.contains(name),
             // The agent for which a launch has held out may now be full or away.

@@ -1,9 +1,9 @@
 //! Passes each input to its handlers, with the parts of the state that they need. Nothing is decided here.
 
 use super::handle::{
-    Deployer, Launcher, NetworkHandler, VolumeHandler, VolumeMover, adoption, claims, drains,
-    migrations, offers, probes, rebalancing, reconciliation, reports, restore, rollouts, runs,
-    secrets, stops, subscription, updates, volume_requests,
+    Deployer, DescriptionHandler, Launcher, NetworkHandler, VolumeHandler, VolumeMover, adoption,
+    claims, drains, migrations, offers, probes, rebalancing, reconciliation, reports, restore,
+    rollouts, runs, secrets, stops, subscription, updates, volume_requests,
 };
 use super::parts::DrainCause;
 use super::update::Update;
@@ -32,6 +32,9 @@ impl Scheduler {
             }
             Input::Offers(offers) => {
                 let mut rooms = offers::read(agents, &self.settings, &offers, turn);
+                let mut descriptions = self.description_handler();
+                descriptions.offered(&rooms);
+                descriptions.take_own_copies(turn);
                 // Each step needs plans that include the changes of the one before.
                 self.plan_changed(turn);
                 self.volume_handler().offered(&mut rooms, turn);
@@ -39,8 +42,13 @@ impl Scheduler {
                 self.plan_changed(turn);
                 let offering = rooms.iter().map(|it| it.agent.id.clone());
                 self.network_handler().ask(offering, turn.now);
-                let mut launcher =
-                    Launcher::new(&mut self.store, &self.settings, &self.ports, &self.routers);
+                let mut launcher = Launcher::new(
+                    &mut self.store,
+                    &self.settings,
+                    &self.ports,
+                    &self.routers,
+                    (&self.descriptions, &self.agents),
+                );
                 let queue = &mut self.launch_queue;
                 offers::place(
                     &mut launcher,
@@ -65,6 +73,14 @@ impl Scheduler {
                 if agents.record_list(list, self.settings.roles(), turn.now) {
                     self.dispatch_agent_list(turn);
                 }
+            }
+            Input::Described(agent, described) => {
+                self.description_handler().described(agent, described, turn)
+            }
+            Input::Tasks(tasks) => {
+                self.unknown_tasks.record(store, &tasks);
+                self.unknown_tasks
+                    .adopt(store, (session, agents, &self.ports), turn);
             }
             Input::ClaimsReported(report) => claims::reported(store, &self.claims, report),
             Input::Quotas(quotas) => agents.set_quotas(quotas, self.settings.roles()),
@@ -116,7 +132,26 @@ impl Scheduler {
                 adoption::adopt(store, agents, &self.ports, &name, adoption, turn)?
             }
             Request::Abandon(name) => {
-                stops::unblock(store, agents, &self.launch_queue, &name, turn)?
+                let role = self.settings.role_of(store, &name);
+                stops::unblock(store, agents, &role, &name, turn)?
+            }
+            Request::AbandonOnly(name, named) => {
+                stops::check_named(store, agents, &name, &named)?;
+                return self.dispatch_request(Request::Abandon(name), turn);
+            }
+            Request::PreviewAbandon(name) => {
+                let copies = stops::copies_at_stake(store, agents, &name);
+                return Ok(Accepted {
+                    copies,
+                    ..Accepted::new(store.version, None)
+                });
+            }
+            Request::Import(import) => {
+                let import = Some(self.volume_mover().import(import, turn)?);
+                return Ok(Accepted {
+                    import,
+                    ..Accepted::new(self.store.version, None)
+                });
             }
             Request::Rebalance(name) => rebalancing::begin(store, agents, &name, turn.now)?,
             Request::DestroyVolume(id) => volume_requests::destroy(store, &id, turn)?,
@@ -149,6 +184,13 @@ impl Scheduler {
         let claim = claims::for_discarded(store, agents, &self.settings.config().role);
         self.claims.set_discarded(claim);
         self.volume_handler().discard_unknown_placeholders(turn.now);
+        let mut descriptions = self.description_handler();
+        descriptions.agents_listed(turn);
+        descriptions.take_own_copies(turn);
+        let (store, agents) = (&mut self.store, &self.agents);
+        self.unknown_tasks
+            .adopt(store, (&self.session, agents, &self.ports), turn);
+        self.unknown_tasks.request(store, agents, turn);
     }
 
     fn dispatch_timer(&mut self, timer: Timer, turn: &mut Turn<'_, '_>) {
@@ -167,7 +209,8 @@ impl Scheduler {
                 rebalancing::request_check(&self.store, &self.session, &mut self.agents, turn)
             }
             Timer::Router(agent) => self.network_handler().expire(agent),
-            Timer::ListAgents | Timer::ReportsDue => {}
+            Timer::SearchCopies => self.descriptions.want_list(),
+            Timer::ListAgents | Timer::ReportsDue | Timer::Describe(_) => {}
         }
     }
 
@@ -181,6 +224,7 @@ impl Scheduler {
             self.failures.shift(step);
             self.ports.shift(step);
             self.routers.shift(step);
+            self.descriptions.shift(step);
             self.launch_queue.shift(step);
         }
         if self.clock.was_paused(turn.timers.next_due(), turn.now) {
@@ -203,6 +247,15 @@ impl Scheduler {
             agents: &mut self.agents,
             session: &self.session,
             subnet: self.settings.config().network_subnet,
+        }
+    }
+
+    pub(super) fn description_handler(&mut self) -> DescriptionHandler<'_> {
+        DescriptionHandler {
+            store: &mut self.store,
+            descriptions: &mut self.descriptions,
+            session: &mut self.session,
+            agents: &self.agents,
         }
     }
 

@@ -5,9 +5,10 @@ use std::net::SocketAddr;
 use messages::v1::master::response::get_agents;
 use messages::v1::offer::Operation;
 use messages::v1::quota::QuotaConfig;
-use messages::v1::{InverseOffer, Offer, OfferId, TaskStatus};
+use messages::v1::{InverseOffer, Offer, OfferId, Task, TaskStatus};
 use model::claims::{ClaimReport, Claims};
 use model::{AgentId, FrameworkId, TaskId};
+use transfers::descriptions::{Describe, Described};
 
 use super::{CheckId, Groups, ProbeRequest, ProbeResult};
 use crate::access::Client;
@@ -51,6 +52,10 @@ pub enum Input {
     ProxyReported(TaskId, Option<Report>),
     /// The answer of the agent at this address to [`Effect::UpdateNetworks`]. `None` if it has no actor for that.
     NetworksReported(SocketAddr, Option<group_network::Report>),
+    /// The answer of the agent at this address to [`Effect::Describe`]. `None` if it has no actor for that.
+    Described(SocketAddr, Option<Described>),
+    /// The result of [`Effect::ListTasks`]. Empty if the master did not tell.
+    Tasks(Vec<Task>),
     /// Changed settings of the groups. The framework must then have the new [roles](super::Scheduler::roles).
     Groups(Groups),
     /// The end of a batch, or the time of [the next timer](super::Scheduler::next_tick).
@@ -84,6 +89,10 @@ pub enum Effect {
     Acknowledge(Box<TaskStatus>),
     /// Asks the master for its agents.
     ListAgents,
+    /// Asks the master for the tasks that have not ended.
+    ListTasks,
+    /// Sends descriptions of copies, or only a question, to the agent at this address.
+    Describe(SocketAddr, Describe),
     /// Runs a health or readiness check.
     Probe(CheckId, ProbeRequest),
     /// Sends the address lists to the proxies, now and whenever one connects anew.

@@ -30,7 +30,8 @@ use crate::state::State;
 use changes::Changed;
 use clock::{Clock, ClockStep};
 use parts::{
-    Agents, Failures, LaunchQueue, OpenClaims, PlanQueue, Ports, Routers, Session, Volumes,
+    Agents, Descriptions, Failures, LaunchQueue, OpenClaims, PlanQueue, Ports, Routers, Session,
+    Volumes,
 };
 use turn::{Timer, Timers, Turn};
 
@@ -38,7 +39,7 @@ pub use handle::definitions::MAX_REVISIONS;
 pub use handle::probes::{CheckId, CheckRef, ProbeRequest, ProbeResult};
 pub use interface::{Effect, Input, TaskRef};
 pub use parts::settings::{Config, Groups};
-pub use parts::store::MAX_PAST_DEPLOYMENTS;
+pub use parts::store::{MAX_GIVEN_UP_TASKS, MAX_PAST_DEPLOYMENTS};
 pub(crate) use parts::{Settings, Store};
 
 /// The decision core. A new leader rebuilds all of it from the stored [`State`].
@@ -50,6 +51,8 @@ pub struct Scheduler {
     agents: Agents,
     failures: Failures,
     volumes: Volumes,
+    descriptions: Descriptions,
+    unknown_tasks: handle::UnknownTasks,
     ports: Ports,
     routers: Routers,
     plan_queue: PlanQueue,
@@ -77,7 +80,10 @@ impl Scheduler {
         let agents = Agents::new(handle::migrations::lacks_agent_ports(&store));
         handle::migrations::add_outcomes(&mut store);
         handle::proxies::record_running(&store, &agents, &mut ports, now);
+        let may_have_volumes = config.roles(&store).iter().any(|it| !it.is_any());
         let mut scheduler = Self {
+            descriptions: Descriptions::new(&config.name, &store, may_have_volumes),
+            unknown_tasks: handle::UnknownTasks::default(),
             settings: Settings::new(config, &store),
             store,
             session: Session::new(now),

@@ -4,18 +4,22 @@ use std::collections::BTreeSet;
 
 use model::Role;
 
-use super::parts::{Agents, LaunchQueue, ListState, PlanQueue, Settings, Store, Volumes};
+use super::parts::{
+    Agents, Descriptions, LaunchQueue, ListState, PlanQueue, Settings, Store, Volumes,
+};
 
 pub(super) struct Needs<'a> {
     pub(super) store: &'a Store,
     pub(super) agents: &'a Agents,
     pub(super) volumes: &'a Volumes,
+    pub(super) descriptions: &'a Descriptions,
 }
 
 impl Needs<'_> {
     /// Returns whether to poll the master for its agents and quotas.
     pub(super) fn agent_list(&self, plans: &PlanQueue) -> bool {
         let is_useful = self.agents.has_drains()
+            || self.descriptions.wants_list()
             || !self.store.volumes_without_disks().is_empty()
             || self.store.awaits_destination();
         plans.watches_cluster()

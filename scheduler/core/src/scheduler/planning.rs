@@ -21,6 +21,10 @@ use crate::{Name, Timestamp};
 impl Scheduler {
     pub(super) fn end_batch(&mut self, turn: &mut Turn<'_, '_>) {
         self.network_handler().review_unknown();
+        self.description_handler().take_own_copies(turn);
+        if self.session.is_subscribed() {
+            self.descriptions.send(&mut self.store, &self.agents, turn);
+        }
         self.plan_changed(turn);
         proxies::narrow_inherited_routes(&self.store, &self.session, &mut self.ports, turn.now);
         proxies::update_service(&mut self.store, &self.settings, &self.ports, turn);
@@ -89,6 +93,7 @@ impl Scheduler {
             self.agents.take_changes(),
             self.failures.take_changes(),
             self.volumes.take_changes(),
+            self.descriptions.take_changes(),
             self.ports.take_changes(),
             self.routers.take_changes(),
         ];
@@ -127,7 +132,7 @@ impl Scheduler {
             store,
             session,
             &self.settings,
-            (&self.ports, &self.routers),
+            (&self.ports, &self.routers, &self.descriptions),
             wait,
             turn.now,
         );
@@ -179,6 +184,7 @@ impl Scheduler {
             store: &self.store,
             agents: &self.agents,
             volumes: &self.volumes,
+            descriptions: &self.descriptions,
         }
     }
 

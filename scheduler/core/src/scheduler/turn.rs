@@ -43,6 +43,10 @@ pub(crate) enum Timer {
     /// Repeats a new session's request for all tasks.
     RepeatReports,
     CheckSpread,
+    /// Asks for the list of agents, which may show copies that the state doesn't have.
+    SearchCopies,
+    /// Causes a tick when the request to the agent at this address is due again, or has timed out.
+    Describe(SocketAddr),
     /// Asks the agent at this address about its networks, or notices that it has not answered.
     Router(SocketAddr),
 }

@@ -59,6 +59,8 @@ pub(crate) struct TerminalUpdate {
     pub(crate) is_interruption: bool,
     /// Whether a task that has finished is known to have done so by itself.
     pub(crate) is_own_exit: bool,
+    /// Whether the task's agent has reported the end. The master only infers it.
+    pub(crate) is_from_agent: bool,
 }
 
 /// The furthest point that a launch can have reached, according to its terminal update.
@@ -106,6 +108,7 @@ impl Update {
     /// Returns the facts about the end of a task that has ended.
     pub(crate) fn terminal(&self) -> TerminalUpdate {
         TerminalUpdate {
+            is_from_agent: self.uuid.is_some(),
             state: self.state,
             message: self.short_message(),
             stage: self.stage,

@@ -22,7 +22,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use imbl::{OrdMap, Vector};
-use model::{AgentId, FrameworkId};
+use model::{AgentId, FrameworkId, TaskId};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use addresses::authority;
@@ -37,7 +37,7 @@ pub use instance::{Agent, ContainerTask, Goal, Health, Instance, Phase};
 pub(crate) use network::Contents;
 pub use network::{GroupNetwork, NetworkFault, NetworkSupport};
 pub use restored::{Restored, UnknownVolume};
-pub(crate) use restored::{instance_of, instance_prefix, job_and_run_of};
+pub(crate) use restored::{instance_of, instance_prefix};
 pub use runs::{FinishedRun, Run, RunResult, Runs};
 pub use uptime::Uptime;
 pub use volume::{CopyState, Disk, Owner, Successor, Volume, VolumeCopy, VolumeName};
@@ -58,7 +58,7 @@ pub struct State {
     pub framework_id: Option<FrameworkId>,
     /// The version of the latest change.
     pub version: Version,
-    /// The time of the latest launch. 0 if only earlier releases have launched tasks.
+    /// The latest time that a task's ID may have.
     pub launched: Timestamp,
     /// The time that counts for timeouts.
     pub uptime: Uptime,
@@ -78,6 +78,8 @@ pub struct State {
     pub volumes: OrdMap<VolumeName, Arc<Volume>>,
     /// The copies that are yet to be destroyed, by their IDs.
     pub discarded_volumes: OrdMap<VolumeId, DiscardedVolume>,
+    /// The tasks that count as ended without a word from their agents, each with the time. They are killed if they return.
+    pub given_up: OrdMap<TaskId, Timestamp>,
     /// Set by a restore, until no task or volume from after the export is left or expected.
     pub restored: Option<Arc<Restored>>,
     /// The writes that bring the records from which it was read to the present format. They go with its first change.

@@ -6,7 +6,7 @@ use model::resources::Resource;
 use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 
-use super::{State, VolumeName};
+use super::{Owner, State, VolumeName, Workload};
 use crate::{InstanceId, Name, Timestamp, VolumeId};
 
 /// Length of a UUID as text.
@@ -26,11 +26,9 @@ pub struct Restored {
     /// The hosts of the agents that have not been seen since the restore, and may have more. `None` before the
     /// master has listed the agents.
     pub absent: Option<BTreeMap<AgentId, String>>,
-    /// The tasks that were given up since the restore. They are killed if they return.
-    pub given_up: BTreeSet<TaskId>,
     /// The services that may start instances beside unknown tasks and volumes.
     pub abandoned: BTreeSet<Name>,
-    /// The copies of groups' volumes that were adopted since the restore.
+    /// The copies that were adopted since the restore.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub adopted_copies: BTreeSet<VolumeId>,
 }
@@ -44,6 +42,12 @@ pub struct UnknownVolume {
     pub host: String,
     /// Its path in a task's sandbox.
     pub path: String,
+    /// The role for which it is reserved. Release 1.13 did not store that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<String>,
+    /// The volume that it says it is a copy of. Its service is missing, or another copy has the same claim.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub volume: Option<VolumeName>,
 }
 
 impl Restored {
@@ -57,14 +61,37 @@ impl Restored {
         self.absent.iter().flat_map(BTreeMap::values)
     }
 
-    /// Returns an unknown volume whose ID says that it is a copy of a group's volume.
+    /// Returns an unknown copy that says it belongs to a group's volume, by its description or else by its ID.
     pub(crate) fn copy_for(&self, volume: &VolumeName) -> Option<&VolumeId> {
         let prefix = volume.copy_prefix();
-        let (id, _) = self
-            .volumes
-            .range(VolumeId::from(prefix.as_str())..)
-            .next()?;
-        id.as_str().starts_with(&prefix).then_some(id)
+        let is_own = |(id, it): &(&VolumeId, &UnknownVolume)| match &it.volume {
+            Some(described) => described == volume,
+            None => id.as_str().starts_with(&prefix),
+        };
+        self.volumes.iter().find(is_own).map(|(id, _)| id)
+    }
+
+    /// Returns an unknown copy that may hold data of a workload's instances, or of one of them. A copy without a
+    /// description has only its path and its role to tell.
+    pub(crate) fn own_copy_for(
+        &self,
+        workload: &Workload,
+        instance: Option<&InstanceId>,
+        role: &str,
+    ) -> Option<&VolumeId> {
+        let task = &workload.spec().task;
+        let is_own =
+            |(_, it): &(&VolumeId, &UnknownVolume)| match it.volume.as_ref().map(|it| &it.owner) {
+                Some(Owner::Group(_)) => false,
+                Some(Owner::Instance(name, id)) => {
+                    *name == workload.name && instance.is_none_or(|it| it == id)
+                }
+                None => {
+                    task.own_volumes().any(|(own, _)| own.path == it.path)
+                        && it.role.as_ref().is_none_or(|it| it == role)
+                }
+            };
+        self.volumes.iter().find(is_own).map(|(id, _)| id)
     }
 
     /// Iterates over the unknown tasks whose IDs say that they belong to a service or job.
@@ -88,6 +115,8 @@ impl UnknownVolume {
             agent: agent.clone(),
             host: host.to_owned(),
             path: resource.disk()?.volume.as_ref()?.container_path.clone(),
+            role: resource.reservation_role().map(ToString::to_string),
+            volume: None,
         };
         Some((resource.persistence_id()?.into(), volume))
     }
@@ -107,7 +136,7 @@ pub(crate) fn instance_prefix(name: &Name) -> String {
 }
 
 /// Returns the last two parts of an attempt's ID: its job's name with colons for slashes, and the number of its run.
-pub(crate) fn job_and_run_of(task: &TaskId) -> Option<(&str, &str)> {
+fn job_and_run_of(task: &TaskId) -> Option<(&str, &str)> {
     task.as_str().splitn(4, ':').nth(3)?.rsplit_once(':')
 }
 

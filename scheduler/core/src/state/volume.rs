@@ -9,6 +9,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use transfers::descriptions::Description;
 pub use transfers::descriptions::Successor;
 
 use super::{Agent, Instance, State, VolumeMove};
@@ -126,6 +127,16 @@ impl VolumeName {
             owner: Owner::Instance(workload.clone(), instance.clone()),
             name: path.to_owned(),
         }
+    }
+
+    /// Names the volume to which a copy says it belongs.
+    pub(crate) fn of(description: &Description) -> Option<Self> {
+        let (owner, name) = (description.owner.parse().ok()?, description.name.clone());
+        let owner = match &description.instance {
+            Some(id) => Owner::Instance(owner, id.as_str().into()),
+            None => Owner::Group(owner),
+        };
+        Some(Self { owner, name })
     }
 
     /// Returns whether it has no data, and only holds an instance's place. `spec/volume.rs` says why.
@@ -252,6 +263,38 @@ impl Volume {
                 }
                 _ => {}
             }
+        }
+    }
+
+    /// Records that a copy says it was replaced. Unless the volume has that later copy, tasks wait for it.
+    pub(crate) fn record_successor(&mut self, id: &VolumeId, successor: &Successor) {
+        let is_found =
+            (self.kept()).any(|it| it.id != *id && it.generation >= successor.generation);
+        let waiting = self.current().map_or(id, |it| &it.id).clone();
+        for copy in &mut self.copies {
+            let is_news = copy
+                .successor()
+                .is_none_or(|it| it.generation <= successor.generation);
+            if copy.id == waiting && is_news && (!is_found || copy.is_current() && copy.id == *id) {
+                copy.state = CopyState::Outdated(successor.clone());
+            } else if copy.id == *id {
+                copy.state = CopyState::Replaced(successor.clone());
+            }
+        }
+    }
+
+    /// Returns the description that the agent of a copy should store.
+    pub(crate) fn describe(&self, copy: &VolumeCopy, scheduler: &str) -> Description {
+        Description {
+            scheduler: scheduler.to_owned(),
+            owner: self.name.owner.name().to_string(),
+            instance: match &self.name.owner {
+                Owner::Group(_) => None,
+                Owner::Instance(_, id) => Some(id.to_string()),
+            },
+            name: self.name.name.clone(),
+            generation: copy.generation,
+            replaced_by: copy.successor().cloned(),
         }
     }
 

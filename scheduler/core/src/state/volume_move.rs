@@ -26,6 +26,9 @@ pub struct VolumeMove {
     /// Whether the data comes from an archive, because the volume has no copy within reach.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_import: bool,
+    /// The size that an import gives a group's volume, unless a definition or an earlier copy has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub megabytes: Option<u64>,
 }
 
 /// The progress of a move.

@@ -128,6 +128,10 @@ pub enum Obstacle {
     AgentDraining(String),
     /// The agent on this host does not have an instance's volumes.
     VolumeMissing(String),
+    /// A later copy of a volume is on this host, which is not within reach. The name is empty if it is unknown.
+    CopyReplaced(String),
+    /// The agent on this host does not answer whether its copy of a volume is the latest.
+    CopyUnchecked(String),
     /// An instance's volumes are being copied to this host.
     VolumesMoving(String),
     /// The volumes that a task needs together are on these two hosts.

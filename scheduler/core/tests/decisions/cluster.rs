@@ -20,6 +20,7 @@ use scheduler_core::request::{Answer, Change, Expect, Request};
 use scheduler_core::spec::{Command, Count, Job, Kind, Service, Spec, Task};
 use scheduler_core::state::{DeploymentId, Outcome, Workload};
 use scheduler_core::{Config, Effect, Input, Name, Scheduler, Timestamp};
+use transfers::descriptions::{Describe, Described, Description};
 
 use crate::routers::{self, Router};
 
@@ -68,6 +69,8 @@ pub(crate) struct Cluster {
     pub(crate) claims: Claims,
     /// The agents' side of private networks. Without any, agents have no addresses.
     pub(crate) routers: BTreeMap<SocketAddr, Router>,
+    /// The descriptions of the copies. Without them, agents have no addresses, and the master lists no tasks.
+    pub(crate) descriptions: Option<BTreeMap<String, Description>>,
     /// The agents whose offers were declined since the latest revive.
     filtered: BTreeSet<String>,
     /// The monotonic clock.
@@ -121,6 +124,7 @@ pub(crate) fn command(task: &TaskInfo) -> &str {
 
 fn scheduler(records: &Records, now: Timestamp) -> Scheduler {
     let config = Config {
+        name: "test".to_owned(),
         role: Role::parse("apps").unwrap(),
         principal: None,
         proxy: ProxyConfig::default(),
@@ -172,6 +176,7 @@ impl Cluster {
             routing: Routing::default(),
             claims: Claims::default(),
             routers: BTreeMap::new(),
+            descriptions: None,
             filtered: BTreeSet::new(),
             uptime: Duration::ZERO,
             used_ids: BTreeSet::new(),
@@ -423,8 +428,13 @@ impl Cluster {
         !self.away.contains(agent) && !self.unreachable.contains(agent)
     }
 
+    /// Waits for the scheduler's next list of agents, which shows what a test has changed about them.
+    pub(crate) fn await_list(&mut self) {
+        self.pass(61);
+    }
+
     fn address(&self, agent: &str) -> Option<SocketAddr> {
-        (!self.routers.is_empty()).then(|| routers::address(agent))
+        (!self.routers.is_empty() || self.descriptions.is_some()).then(|| routers::address(agent))
     }
 
     fn attributes(&self, agent: &str) -> Vec<Attribute> {
@@ -481,6 +491,20 @@ impl Cluster {
             Effect::UpdateNetworks(agent, update) => {
                 let router = self.routers.get_mut(&agent).unwrap();
                 self.inputs.extend(router.answer(agent, update));
+            }
+            Effect::Describe(agent, request) => self.describe(agent, request),
+            Effect::ListTasks if self.descriptions.is_some() => {
+                let task = |it: &TaskInfo| messages::v1::Task {
+                    task_id: it.task_id.clone(),
+                    framework_id: messages::v1::FrameworkId {
+                        value: "F".to_owned(),
+                    },
+                    state: TaskState::TaskRunning.into(),
+                    discovery: it.discovery.clone(),
+                    resources: it.resources.clone(),
+                    ..Default::default()
+                };
+                self.feed(Input::Tasks(self.running.values().map(task).collect()));
             }
             Effect::Accept(..) if self.loses_calls => {}
             Effect::Accept(offer, operations) => operations
@@ -559,6 +583,27 @@ impl Cluster {
             }
             _ => {}
         }
+    }
+
+    fn describe(&mut self, address: SocketAddr, mut request: Describe) {
+        let mut agents = self.free.keys().filter(|it| self.is_present(it));
+        let Some(agent) = agents.find(|it| routers::address(it) == address) else {
+            return;
+        };
+        let total = self.total_of(agent);
+        let described = self.descriptions.as_mut().map(|stored| {
+            let ids = total.iter().filter_map(|it| it.persistence_id());
+            let copies = ids.map(|id| {
+                let new = request.copies.remove_entry(id);
+                stored
+                    .extend(new.filter(|(_, new)| stored.get(id).is_none_or(|it| new.adds_to(it))));
+                (id.to_owned(), stored.get(id).cloned())
+            });
+            Described {
+                copies: copies.collect(),
+            }
+        });
+        self.feed(Input::Described(address, described));
     }
 
     /// Returns an agent's resources, with its reservations and volumes.

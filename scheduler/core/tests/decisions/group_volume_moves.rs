@@ -6,7 +6,7 @@ use scheduler_core::state::Obstacle;
 use scheduler_core::{MoveId, VolumeId};
 
 use crate::cluster::{Cluster, job, name, put};
-use crate::group_volumes::{consumer, copies, copy, deploy_all, id_of, mounted, on, trigger, with};
+use crate::group_volumes::{consumer, copies, deploy_all, id_of, mounted, on, trigger, with};
 use crate::jobs::results;
 use crate::restored::adopt_tasks;
 use crate::rollouts::with_and_without_failovers;

@@ -313,9 +313,7 @@ fn a_service_gains_changes_and_loses_volumes_and_follows_them() {
         assert_eq!(copy(cluster, "dumps").agent.host, "a1");
         let joined = put("shop/db", with(database("db", 1), &["a"]));
         assert!(refusal(cluster, joined).contains("volumes move"));
-        assert!(
-            refusal(cluster, consumer("db", 1, &["dumps"])).contains("can't be added, removed")
-        );
+        assert!(refusal(cluster, consumer("db", 1, &["dumps"])).contains("can't be removed"));
     });
 }
 
@@ -460,7 +458,7 @@ fn an_abandoned_volume_that_returns_does_not_split_its_consumers() {
 fn a_copy_that_returns_never_displaces_the_one_in_use() {
     with_and_without_failovers(2, |cluster| {
         cluster.deploy(consumer("x", 1, &["a"]));
-        for _ in 0..3 {
+        for all in 2..5 {
             cluster.cut_off(&copy(cluster, "a").agent.host.clone());
             cluster.pass(10);
             cluster.request(Request::Abandon(name("shop/x"))).unwrap();
@@ -469,7 +467,7 @@ fn a_copy_that_returns_never_displaces_the_one_in_use() {
             cluster.heal();
             cluster.pass(700);
             assert_eq!(id_of(cluster, "a"), used);
-            assert_eq!((mounted(cluster), copies(cluster)), ([used].into(), 2));
+            assert_eq!((mounted(cluster), copies(cluster)), ([used].into(), all));
         }
     });
 }

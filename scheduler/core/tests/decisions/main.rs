@@ -4,6 +4,7 @@
 
 mod access;
 mod cluster;
+mod descriptions;
 mod disks;
 mod doubt;
 mod finishing;

@@ -260,13 +260,7 @@ fn an_abandoned_volume_that_returns_is_kept_and_not_used() {
         cluster.heal();
         trigger(cluster);
         assert_eq!(attempts(cluster), ["1@a0", "1@a1", "2@a1"]);
-        assert_eq!(
-            (
-                cluster.volumes().len(),
-                cluster.workload("job").spares.len()
-            ),
-            (2, 1)
-        );
+        assert_eq!(cluster.volumes().len(), 2);
     });
 }
 

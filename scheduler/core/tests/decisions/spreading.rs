@@ -11,6 +11,7 @@ fn zoned(zones: &str) -> Cluster {
     let mut cluster = Cluster::new(zones.len());
     let ids = cluster.free.keys().cloned();
     cluster.zones = ids.zip(zones.chars().map(String::from)).collect();
+    cluster.await_list();
     cluster
 }
 

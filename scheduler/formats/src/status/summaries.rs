@@ -9,7 +9,7 @@ use scheduler_core::state::{Instance, Obstacle, Phase, Shortage, Stage, State, W
 use scheduler_core::{Timestamp, shell_word};
 use task_names::shown_in;
 
-use super::{VolumeStatus, awaits_promotion, port_faults, result_word, rough};
+use super::{BATCH_LABEL, VolumeStatus, awaits_promotion, port_faults, result_word, rough};
 
 /// Time for which a launch waits for room before its service or job needs attention.
 const STUCK_DELAY: Duration = Duration::from_secs(60);
@@ -181,6 +181,12 @@ pub(super) fn obstacle_summary(obstacle: &Obstacle) -> String {
             format!("its volumes are on {host}, which is being emptied")
         }
         Obstacle::VolumeMissing(host) => format!("its volume on {host} is missing"),
+        Obstacle::CopyReplaced(host) => {
+            format!("the newest copy of its volume is missing{}", on_host(host))
+        }
+        Obstacle::CopyUnchecked(host) => {
+            format!("waiting for the agent on {host} to vouch for its volume")
+        }
         Obstacle::VolumesMoving(host) => format!("its volumes are moving to {host}"),
         Obstacle::VolumesApart(one, other) => format!("its volumes are on {one} and on {other}"),
         Obstacle::VolumeBusy(name) => format!("waiting for a task of {name} to leave its volume"),
@@ -194,8 +200,28 @@ pub(super) fn obstacle_summary(obstacle: &Obstacle) -> String {
     }
 }
 
+fn on_host(host: &str) -> String {
+    if host.is_empty() {
+        String::new()
+    } else {
+        format!(" on {host}")
+    }
+}
+
+/// Returns the command that gives a workload the data of a lost volume back.
+fn import_command(workload: &Workload, state: &State, host: Option<&str>) -> String {
+    let mut volumes = VolumeStatus::of(workload, state).into_iter();
+    let lost =
+        volumes.find(|it| it.is_in_use && host.map_or(it.is_outdated, |host| it.host == host));
+    let name = lost.map_or_else(
+        || "VOLUME".to_owned(),
+        |it| shell_word(&it.instance_name()).to_string(),
+    );
+    format!("`mesos volumes import {name} FILE`")
+}
+
 /// Returns the decision that ends a wait which may otherwise last for ever.
-pub(super) fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String> {
+pub(super) fn advice(workload: &Workload, state: &State, obstacle: &Obstacle) -> Option<String> {
     let (name, spec) = (shell_word(workload.name.as_str()), workload.spec());
     let task_name = |id: &TaskId| shown_in(workload.name.as_str(), id.as_str());
     let has_volumes = spec.task.has_persistent_volumes();
@@ -226,15 +252,15 @@ pub(super) fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String>
                 "`mesos volumes` lists them, and `mesos volumes move VOLUME {one}` brings one from {other} to the others."
             ));
         }
-        Obstacle::UnknownVolume(id) if spec.task.has_group_volumes() => {
+        Obstacle::CopyUnchecked(host) => {
             return Some(format!(
-                "`mesos state adopt {name} --volume={id}` uses it, and `mesos abandon {name}` goes on without it. \
-                 First look at `mesos volumes`: after a move, it may be an old copy."
+                "The scheduler must reach the agent's port on {host}. `mesos doctor` tests that."
             ));
         }
         Obstacle::UnknownVolume(id) => {
             return Some(format!(
-                "`mesos state adopt {name} --volume={id}` uses it, and `mesos abandon {name}` starts on an empty one."
+                "`mesos state adopt {name} --volume={id}` uses it, and `mesos abandon {name}` goes on without it. \
+                 First look at `mesos volumes`: after a move, it may be an old copy."
             ));
         }
         _ => {}
@@ -250,6 +276,9 @@ pub(super) fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String>
             ));
         }
         Obstacle::VolumeMissing(_) => "If the volume can't be restored".to_owned(),
+        Obstacle::CopyReplaced(_) => {
+            "It starts when that copy is back. If that will not happen".to_owned()
+        }
         _ => return None,
     };
     let effect = match (workload.is_removed, has_volumes) {
@@ -258,10 +287,26 @@ pub(super) fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String>
             "starts it, and all that share its volumes, on empty ones"
         }
         (false, true) if spec.job().is_some() => "lets the job go on with an empty volume",
-        (false, true) => "starts another instance on an empty volume",
+        (false, true) => "starts it on an empty volume",
         (false, false) => "starts another instance",
     };
-    Some(format!("{condition}, `mesos abandon {name}` {effect}."))
+    let host = match obstacle {
+        Obstacle::AgentAway(host) | Obstacle::VolumeMissing(host) => Some(host.as_str()),
+        _ => None,
+    };
+    let import = (has_volumes
+        && !workload.is_removed
+        && !spec.task.labels.contains_key(BATCH_LABEL))
+    .then(|| {
+        format!(
+            " {} starts it on the data of an export instead.",
+            import_command(workload, state, host)
+        )
+    });
+    Some(format!(
+        "{condition}, `mesos abandon {name}` {effect}.{}",
+        import.unwrap_or_default()
+    ))
 }
 
 pub(super) fn waiting_summary(

@@ -21,6 +21,9 @@ pub struct MoveStatus {
     pub is_stopped: bool,
     /// The ID of each new volume, by the ID of the present one. Empty until the destination has offered room.
     pub copies: BTreeMap<VolumeId, VolumeId>,
+    /// For an import, the ID of each new copy by its path. Empty until the destination has offered room.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub imported: BTreeMap<String, VolumeId>,
 }
 
 impl MoveStatus {
@@ -29,7 +32,13 @@ impl MoveStatus {
         let (volume, copy) = state.find_copy(volume)?;
         let takes_part = copy.is_current() || copy.state == CopyState::Incoming;
         let own = volume.moving.as_ref().filter(|_| takes_part)?;
-        let moving: Vec<_> = state.moving(&own.id).collect();
+        Self::with_id(state, &own.id)
+    }
+
+    /// Describes a move or an import, unless it has ended.
+    pub fn with_id(state: &State, id: &MoveId) -> Option<Self> {
+        let moving: Vec<_> = state.moving(id).collect();
+        let own = moving.first()?.moving.as_ref()?;
         let mut stages = moving
             .iter()
             .filter_map(|it| Some(&it.moving.as_ref()?.stage));
@@ -38,13 +47,17 @@ impl MoveStatus {
         let with_data = moving
             .iter()
             .filter(|it| has_room && !it.name.is_placeholder());
+        let incoming = with_data
+            .clone()
+            .filter_map(|it| Some((it.name.path(), it.incoming()?.id.clone())));
         let copies =
             with_data.filter_map(|it| Some((it.current()?.id.clone(), it.incoming()?.id.clone())));
         Some(Self {
             id: own.id.clone(),
             to: own.to.clone(),
             stage: refusal.unwrap_or(&own.stage).clone(),
-            is_stopped: moving.iter().all(|it| state.is_at_rest(it)),
+            imported: incoming.filter(|_| own.is_import).collect(),
+            is_stopped: own.is_import || moving.iter().all(|it| state.is_at_rest(it)),
             copies: copies.collect(),
         })
     }
@@ -52,7 +65,11 @@ impl MoveStatus {
 
 /// Returns the commands that end a move whose command has fallen silent.
 pub(super) fn interrupted(workload: &Workload, state: &State) -> Option<String> {
-    state.own_volumes(&workload.name).find_map(|volume| {
+    let shared = workload
+        .volume_names()
+        .into_iter()
+        .filter_map(|it| state.group_volume(&workload.name, it));
+    state.own_volumes(&workload.name).chain(shared).find_map(|volume| {
         let own = volume.moving.as_ref()?;
         let copy = volume.incoming().filter(|_| own.stage == MoveStage::Interrupted)?;
         let (name, host) = (word(&volume.name), &copy.agent.host);

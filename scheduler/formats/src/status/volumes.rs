@@ -37,7 +37,7 @@ pub struct VolumeStatus {
     /// volume of an earlier release until the master has listed it.
     pub folder: Option<String>,
     /// `in use`; `idle` between a job's runs; `spare` after scaling down; `left` by a removal; `abandoned` with its agent;
-    /// or the `old copy` that a move has left.
+    /// the `old copy` that a move has left; or `outdated` after a restore, while its later copy is missing.
     pub state: String,
     /// Whether its instance runs, or is meant to.
     #[serde(default)]
@@ -45,6 +45,21 @@ pub struct VolumeStatus {
     /// Whether a later copy has replaced it.
     #[serde(default)]
     pub is_old_copy: bool,
+    /// Whether tasks no longer get it, because it is replaced or abandoned.
+    #[serde(default)]
+    pub is_former: bool,
+    /// Whether tasks wait, because a later copy exists that is missing.
+    #[serde(default)]
+    pub is_outdated: bool,
+    /// Its rank among the copies of its volume. 0 for one that release 1.13 has left behind.
+    #[serde(default)]
+    pub generation: u32,
+    /// Whether no copy of its volume has later data.
+    #[serde(default)]
+    pub is_newest: bool,
+    /// The end of its latest task, in seconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_used: Option<u64>,
     /// The new volume of its unfinished move.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub copy: Option<VolumeId>,
@@ -57,6 +72,19 @@ impl VolumeStatus {
             Some(_) => self.service.clone(),
             None => task_names::shown_in(&self.service, self.instance.as_str()),
         }
+    }
+
+    /// Returns the name of its volume, with the path if that is an instance's.
+    pub fn title(&self) -> String {
+        match self.consumers {
+            Some(_) => self.service.clone(),
+            None => format!("'{}' of {}", self.path, self.instance_name()),
+        }
+    }
+
+    /// Returns whether tasks get it, or wait for it. The answer of release 1.13 needs all of these fields.
+    pub fn is_in_force(&self) -> bool {
+        !self.is_former && !self.is_old_copy && (self.is_current || self.consumers.is_none())
     }
 
     /// Describes the copies of all volumes.
@@ -91,6 +119,7 @@ impl VolumeStatus {
             };
             let user = state.user_of(name, copy);
             let word = match (&copy.state, &consumers, own) {
+                (CopyState::Outdated(_), ..) => "outdated",
                 _ if user.is_some() => "in use",
                 (CopyState::Replaced(_), ..) => "old copy",
                 (CopyState::Abandoned(_), ..) => "abandoned",
@@ -115,6 +144,11 @@ impl VolumeStatus {
                 state: word.to_owned(),
                 is_in_use: user.is_some(),
                 is_old_copy: !copy.is_current() && copy.successor().is_some(),
+                is_former: !copy.is_current(),
+                is_outdated: copy.is_current() && copy.successor().is_some(),
+                generation: copy.generation,
+                is_newest: volume.newest() == Some(copy),
+                last_used: copy.last_used.map(|it| it.0 / 1000),
                 copy: (volume.incoming().filter(|_| copy.is_current())).map(|it| it.id.clone()),
             }
         };
@@ -131,5 +165,39 @@ fn unused_state(workload: &Workload, instance: &Instance, volume: &VolumeName) -
         "idle"
     } else {
         "spare"
+    }
+}
+
+/// A copy that a service would go on without.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct CopyAtStake {
+    /// Its ID.
+    pub id: VolumeId,
+    /// The name of its volume or instance, or its ID if the state doesn't know it.
+    pub name: String,
+    /// Its path, unless it is a group's.
+    pub path: Option<String>,
+    /// The host name of its agent.
+    pub host: String,
+}
+
+impl CopyAtStake {
+    /// Describes a known or an unknown copy.
+    pub fn of(state: &State, id: &VolumeId) -> Option<Self> {
+        let known = state.find_copy(id).map(|(volume, copy)| Self {
+            id: id.clone(),
+            name: volume.name.to_string(),
+            path: matches!(volume.name.owner, Owner::Instance(..)).then(|| volume.name.path()),
+            host: copy.agent.host.clone(),
+        });
+        known.or_else(|| {
+            let unknown = state.restored.as_ref()?.volumes.get(id)?;
+            Some(Self {
+                id: id.clone(),
+                name: id.to_string(),
+                path: Some(unknown.path.clone()),
+                host: unknown.host.clone(),
+            })
+        })
     }
 }

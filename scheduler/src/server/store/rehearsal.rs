@@ -25,6 +25,7 @@ pub(super) fn idle(state: State) -> State {
         deployments: Default::default(),
         volumes: Default::default(),
         discarded_volumes: Default::default(),
+        given_up: Default::default(),
         restored: None,
         ..state
     }

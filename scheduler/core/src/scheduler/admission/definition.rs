@@ -31,6 +31,7 @@ impl Admission<'_> {
         if let Some(old) = self.store.workloads.get(name) {
             check_sizes(self.store, old, &spec)?;
             check_kind(self.store, old, &spec)?;
+            check_volumes(old, &spec.task, false)?;
         }
         let old = self.store.workload(name);
         let is_stale = match expect {
@@ -106,6 +107,7 @@ impl Admission<'_> {
         let revision = revision.ok_or_else(|| Refusal::UnknownVersion(name.clone()))?;
         let mut spec = revision.spec.clone();
         keep(&mut spec, workload.spec());
+        check_volumes(workload, &spec.task, true)?;
         let mut next = self.next_version(name, spec, edits)?;
         edits.gates.insert(name.clone(), Gates::default());
         edits.rolled_back.insert(name.clone());
@@ -159,13 +161,6 @@ impl Admission<'_> {
             let message = "persistent volumes need a scheduler with a --role";
             problems.push(Problem::new("volumes", message));
         }
-        let old = self.store.workloads.get(name);
-        if old.is_some_and(|old| changes_volumes(old, task)) {
-            let message = "persistent volumes can't be added, removed or changed, except that those on \
-                           root and path disks can grow: deploy it under another name. Volumes with a 'name' can \
-                           come and go";
-            problems.push(Problem::new("volumes", message));
-        }
         problems
     }
 }
@@ -207,8 +202,9 @@ fn check_sizes(state: &State, workload: &Workload, spec: &Spec) -> Result<(), Re
     Ok(())
 }
 
-/// Returns whether a task has other volumes than a workload. It would then start on an empty one.
-fn changes_volumes(old: &Workload, task: &Task) -> bool {
+/// Refuses a task that would not get the data of a workload's instances. A rollback may take added volumes away, which
+/// then stay.
+fn check_volumes(old: &Workload, task: &Task, is_rollback: bool) -> Result<(), Refusal> {
     let mounts = |task: &Task| -> BTreeMap<_, _> {
         let mounts = task.own_volumes().map(|(it, megabytes)| {
             let disk = task.disk_of(it).clone();
@@ -218,12 +214,19 @@ fn changes_volumes(old: &Workload, task: &Task) -> bool {
         mounts.collect()
     };
     let (before, after) = (mounts(&old.spec().task), mounts(task));
+    let includes = |all: &BTreeMap<_, _>, part: &BTreeMap<String, _>| {
+        part.iter()
+            .all(|(path, mount)| all.get(path) == Some(mount))
+    };
     // A removed service's volumes return only with a definition that has any.
     let has_data = old.volume_holders().any(|it| !it.has_only_placeholder());
-    let gets_data_back = has_data && !before.is_empty() && !after.is_empty();
-    (before != after && (!old.is_removed || gets_data_back))
-        // A task that has only volumes of its group would not mount the data of the old instances.
-        || (has_data && task.needs_placeholder())
+    let is_fresh = old.is_removed && !(has_data && task.has_persistent_volumes());
+    if is_fresh || includes(&after, &before) || (is_rollback && includes(&before, &after)) {
+        return Ok(());
+    }
+    let message = "persistent volumes can't be removed or changed, except that those on root and path disks can \
+                   grow: deploy it under another name. Volumes with a 'name' can come and go";
+    Err(invalid(&old.name, "volumes", message))
 }
 
 /// Returns the latest version that is current, serves, runs or has finished, and whose instances suit `spec`.

@@ -89,7 +89,7 @@ impl Admission<'_> {
                 let present = present.map_or("no size".to_owned(), |it| format!("{it} MB"));
                 format!(
                     "'{volume}' has {present}, and a volume with a name can't be resized: leave 'size' out, or export \
-                     the volume, destroy it, deploy, and import it"
+                     the volume, destroy it, and import it with --size"
                 )
             } else if let Some((other, _)) = consumers
                 .iter()

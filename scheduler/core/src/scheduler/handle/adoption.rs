@@ -34,6 +34,9 @@ pub(crate) fn adopt(
         store,
         now: turn.now,
     };
+    if adopter.is_done(&adoption) {
+        return Ok(());
+    }
     let mut copies = BTreeMap::new();
     let (instances, tasks) = match adoption {
         Adoption::Tasks(tasks) => (adopter.tasks(tasks.clone()), tasks),
@@ -77,7 +80,7 @@ pub(crate) fn adopt(
     Ok(())
 }
 
-/// Makes an unknown copy the current one of a volume. The tasks on the former one are stopped.
+/// Makes a copy the current one of a volume. The tasks on the former one are stopped.
 fn take_copy(
     store: &mut Store,
     agents: &Agents,
@@ -85,12 +88,14 @@ fn take_copy(
     id: &VolumeId,
     turn: &mut Turn<'_, '_>,
 ) -> Option<()> {
+    if store.copy(id.as_str()).is_some() {
+        store.edit_volume(volume, |it| it.make_current(id));
+        return Some(());
+    }
     let restored = store.restored_mut()?;
     let known = agents.get(&restored.volumes.get(id)?.agent)?;
     restored.volumes.remove(id);
-    if let Owner::Group(_) = volume.owner {
-        restored.adopted_copies.insert(id.clone());
-    }
+    restored.adopted_copies.insert(id.clone());
     let displaced = store
         .volumes
         .get(volume)
@@ -146,8 +151,32 @@ struct Adopter<'a> {
 }
 
 impl Adopter<'_> {
-    /// Names the volume of an unknown copy, if its ID is that of one that any version of the workload has from its group.
+    /// Returns whether nothing is left to adopt, as when the scheduler was faster than the user.
+    fn is_done(&self, adoption: &Adoption) -> bool {
+        let name = &self.workload.name;
+        let is_own = |id: &VolumeId| {
+            self.store.copy(id.as_str()).is_some_and(|(volume, copy)| {
+                copy.is_current() && copy.successor().is_none() && volume.name.owner.name() == name
+            })
+        };
+        match adoption {
+            Adoption::Tasks(_) => self.restored.tasks_of(name).next().is_none(),
+            Adoption::Volumes(ids) => !ids.is_empty() && ids.iter().all(is_own),
+        }
+    }
+
+    /// Names the volume of a known copy, unless the volume has a later one.
+    fn usable(&self, id: &VolumeId) -> Option<VolumeName> {
+        let (volume, copy) = self.store.copy(id.as_str())?;
+        let is_latest = volume.current().or(volume.newest()) == Some(&copy);
+        (is_latest && copy.successor().is_none()).then(|| volume.name.clone())
+    }
+
+    /// Names the group's volume of a usable copy, or of an unknown one whose ID says that the workload names it.
     fn of_group(&self, id: &VolumeId) -> Option<(VolumeId, VolumeName)> {
+        if let Some(volume) = self.usable(id) {
+            return matches!(volume.owner, Owner::Group(_)).then(|| (id.clone(), volume));
+        }
         self.agents.get(&self.restored.volumes.get(id)?.agent)?;
         let versions = self.workload.revisions.values();
         let mounts = versions.flat_map(|it| it.spec.task.group_volumes());
@@ -175,7 +204,7 @@ impl Adopter<'_> {
         let instances = groups.into_iter().map(instance);
         let instances = instances.collect::<Result<Vec<_>, _>>()?;
         if instances.is_empty() {
-            Err("it has no unknown task".to_owned())
+            Err("none of its unknown tasks runs on an agent within reach".to_owned())
         } else {
             self.check_room(&instances).map(|()| instances)
         }
@@ -299,18 +328,19 @@ impl Adopter<'_> {
         let shared: Option<BTreeSet<_>> = shared.collect();
         let group_volumes = shared.filter(|_| volumes.keys().eq(spec.task.volume_paths()));
         let group_volumes = group_volumes.ok_or_else(|| differs("other volumes"))?;
-        if group_volumes
-            .iter()
-            .any(|id| self.store.copy(id.as_str()).is_none() && self.of_group(id).is_none())
-        {
+        if group_volumes.iter().any(|id| self.of_group(id).is_none()) {
             return Err(differs("other volumes"));
         }
         let is_own = |volume: &VolumeId| {
             self.restored.volumes.contains_key(volume)
-                || before.is_some_and(|it| it.volumes.values().any(|own| own == volume))
+                || self.usable(volume).is_some_and(|it| {
+                    it.owner == Owner::Instance(self.workload.name.clone(), id.clone())
+                })
         };
         if let Some(volume) = volumes.values().find(|it| !is_own(it)) {
-            return Err(format!("volume {volume} is not listed as unknown"));
+            return Err(format!(
+                "volume {volume} is not listed as unknown, or has a later copy"
+            ));
         }
         let service = spec.service();
         Ok(Instance {

@@ -58,12 +58,16 @@ impl Cargo {
             },
             |it| it.spec().task.clone(),
         );
-        // An instance also takes along the volumes that its present version doesn't have.
-        for volume in volumes {
+        // An instance also takes along the volumes that its present version doesn't have. A placeholder comes last, since
+        // a task has it only as long as it has no other.
+        for volume in volumes.iter().rev() {
             if !needs.volume_paths().contains(&volume.name.path()) {
-                let disk = volume.current().and_then(|it| it.disk.as_ref());
+                let disk = volume
+                    .current()
+                    .or(volume.newest())
+                    .and_then(|it| it.disk.as_ref());
                 let size = disk.map_or_else(
-                    || size_of(store, &volume.name),
+                    || size_of(store, &volume.name).or(volume.moving.as_ref()?.megabytes),
                     |it| Some(it.megabytes).filter(|_| !it.is_unsized),
                 );
                 add_volume(&mut needs, volume.name.path(), size);

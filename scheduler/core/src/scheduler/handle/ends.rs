@@ -92,6 +92,7 @@ impl<'a> TaskEnd<'a> {
             stage: LaunchStage::MayHaveRun,
             is_interruption: true,
             is_own_exit: false,
+            is_from_agent: false,
         };
         Self::new(workload, instance, update)
     }
@@ -115,6 +116,13 @@ impl<'a> TaskEnd<'a> {
     pub(crate) fn record(self, store: &mut Store, turn: &mut Turn<'_, '_>) {
         let (name, instance) = (&self.workload.name, self.instance);
         let idle = store.put_instance(name, self.idle_instance());
+        for task in instance.task_ids() {
+            if self.update.is_from_agent || self.update.stage == LaunchStage::NotForwarded {
+                store.record_confirmed_end(task);
+            } else {
+                store.record_given_up(task, turn.now);
+            }
+        }
         if self.has_not_started() {
             volume_mounts::task_not_started(store, instance);
         } else {

@@ -5,17 +5,18 @@ use std::sync::Arc;
 
 use messages::v1::TaskState;
 
-use super::{restore, volume_mounts};
+use super::volume_mounts;
 use crate::placement::{
     Allotment, Room, TaskParts, Variables, member_variables, task_group, task_info, variable_name,
 };
 use crate::plan::Launch;
 use crate::proxy::{PublishedPort, Reports};
 use crate::scheduler::Turn;
-use crate::scheduler::parts::{Ports, Routers, Settings, Store};
+use crate::scheduler::parts::{Agents, Descriptions, Ports, Routers, Settings, Store};
 use crate::spec::{PodContainer, Spec, variable_prefix};
 use crate::state::{
-    Agent, ContainerTask, Health, Instance, Revision, Run, Shortage, Workload, authority,
+    Agent, ContainerTask, Health, Instance, Revision, Run, Shortage, VolumeName, Workload,
+    authority, instance_prefix,
 };
 use crate::{Name, Timestamp, proxy};
 
@@ -24,6 +25,8 @@ pub(crate) struct Launcher<'a> {
     pub(super) settings: &'a Settings,
     proxies: &'a Reports,
     routers: &'a Routers,
+    descriptions: &'a Descriptions,
+    agents: &'a Agents,
 }
 
 pub(super) enum Relaunch {
@@ -38,12 +41,15 @@ impl<'a> Launcher<'a> {
         settings: &'a Settings,
         ports: &'a Ports,
         routers: &'a Routers,
+        (descriptions, agents): (&'a Descriptions, &'a Agents),
     ) -> Self {
         Self {
             store,
             settings,
             proxies: ports.reports(),
             routers,
+            descriptions,
+            agents,
         }
     }
 
@@ -57,6 +63,7 @@ impl<'a> Launcher<'a> {
         turn: &mut Turn<'_, '_>,
     ) -> Result<(), Shortage> {
         self.check_reach(name, &revision.spec, &room.agent)?;
+        self.check_copies(name, &revision.spec, None)?;
         let allotment = volume_mounts::take(
             self.store,
             (name, &revision.spec),
@@ -72,7 +79,7 @@ impl<'a> Launcher<'a> {
         }
         // Any other instance is a single attempt, and takes the ID of its task.
         if instance.launches == 0 && (instance.run.is_none() || !allotment.volumes.is_empty()) {
-            instance.id = self.store.new_instance_id(name, turn);
+            instance.id = format!("{}{}", instance_prefix(name), turn.env.uuid()).into();
         }
         instance.created = turn.now;
         self.launch(name, revision, &instance, allotment, room, turn);
@@ -89,6 +96,7 @@ impl<'a> Launcher<'a> {
         turn: &mut Turn<'_, '_>,
     ) -> Result<Relaunch, Shortage> {
         self.check_reach(name, &revision.spec, &room.agent)?;
+        self.check_copies(name, &revision.spec, Some(instance))?;
         if room.grow(&revision.spec.task, &instance.volumes)? {
             return Ok(Relaunch::VolumesGrown);
         }
@@ -123,8 +131,8 @@ impl<'a> Launcher<'a> {
     ) {
         let run = self.count_launch(name, before.run);
         self.store
-            .stamp_launch(run.as_ref().map_or(turn.now, |it| it.due.max(turn.now)));
-        let launches = restore::next_launch_number(self.store, before);
+            .record_launch(run.as_ref().map_or(turn.now, |it| it.due.max(turn.now)));
+        let launches = self.store.next_launch_number(before, turn.now);
         let container = |it: &PodContainer| ContainerTask {
             name: it.name.clone(),
             task_id: format!("{}.{}.{launches}", before.id, it.name).into(),
@@ -201,6 +209,28 @@ impl<'a> Launcher<'a> {
 
     fn check_reach(&self, name: &Name, spec: &Spec, agent: &Agent) -> Result<(), Shortage> {
         check_reach(self.store, (self.proxies, self.routers), name, spec, agent)
+    }
+
+    /// Checks that no later copy can exist of the volumes that a task would get or create.
+    fn check_copies(
+        &self,
+        name: &Name,
+        spec: &Spec,
+        instance: Option<&Instance>,
+    ) -> Result<(), Shortage> {
+        let own = spec.task.own_volumes().map(|(volume, _)| {
+            instance.map(|it| VolumeName::of_instance(name, &it.id, &volume.path))
+        });
+        let shared = (spec.task.group_volumes()).map(|it| VolumeName::in_group_of(name, it.name));
+        let is_allowed =
+            |name: Option<VolumeName>| match name.and_then(|it| self.store.volumes.get(&it)) {
+                Some(volume) => self.descriptions.allows(volume, self.store, self.agents),
+                None => self.descriptions.has_surveyed(self.agents),
+            };
+        own.chain(shared)
+            .all(is_allowed)
+            .then_some(())
+            .ok_or(Shortage::Volume)
     }
 
     /// Adds a task to the list of its private network. Its container waits on the agent until that list arrives.

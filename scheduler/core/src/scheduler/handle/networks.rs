@@ -178,9 +178,7 @@ impl NetworkHandler<'_> {
     fn inherit(&self, network: &mut GroupNetwork, list: &List, now: Timestamp) {
         let store = &*self.store;
         let is_looking = store.restored.iter().any(|it| it.is_looking(now));
-        network.inherit(list, |task| {
-            is_looking || store.find_task(task).is_some() || store.is_older_than(task)
-        });
+        network.inherit(list, |task| is_looking || !store.counts_as_ended(task));
     }
 
     /// Forgets the unknown members that were adopted or have ended, and adds the others to `contents`. One on an agent

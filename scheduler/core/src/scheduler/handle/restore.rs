@@ -1,7 +1,8 @@
 //! A state that is older than its cluster, because it was restored from an export or a backup.
 //!
 //! The cluster then has tasks and volumes that the state doesn't know. They are listed and left alone. A service starts
-//! nothing in their place, and stops nothing for their sake, until a user has adopted or ended them.
+//! nothing in their place, and stops nothing for their sake, until they are adopted or ended. `descriptions.rs` and
+//! `unknown_tasks.rs` adopt what leaves no doubt.
 //!
 //! The *lost state* is the later one that had launched those tasks, and that the restored state has replaced.
 
@@ -9,7 +10,7 @@ use std::time::Duration;
 
 use messages::v1::TaskState;
 use messages::v1::task_status::Reason;
-use model::{AgentId, TaskId};
+use model::{AgentId, Role, TaskId};
 
 use super::{volume_mounts, volume_moves};
 use crate::Timestamp;
@@ -17,23 +18,13 @@ use crate::event::Event;
 use crate::scheduler::parts::{Agents, KnownAgent, LaunchQueue, Presence, Session, Store};
 use crate::scheduler::update::{LaunchStage, Update};
 use crate::scheduler::{TaskRef, Turn};
-use crate::spec::{PLACEHOLDER_PATH, Service};
+use crate::spec::Service;
 use crate::state::{
     Instance, Obstacle, Restored, UnknownVolume, VolumeName, Workload, instance_of,
 };
 
 /// Time for which unknown tasks and volumes are looked for, since their agents may be away at first.
 const SEARCH_TIME: Duration = Duration::from_secs(24 * 3600);
-
-/// Number of task IDs that an instance skips at a relaunch during a restore, since the lost state may have used them.
-const SKIPPED_LAUNCHES: u32 = 100;
-
-/// Returns the number in the ID of an instance's next task. A lost state may have used the next numbers for tasks that
-/// have ended, and that nobody reports.
-pub(super) fn next_launch_number(store: &Store, instance: &Instance) -> u32 {
-    let may_be_used = instance.launches > 0 && store.restored.is_some();
-    instance.launches + 1 + if may_be_used { SKIPPED_LAUNCHES } else { 0 }
-}
 
 /// Asks for all tasks before offers are requested for a singleton, or for this leader's first launch while agents return
 /// to a new master. An agent may have brought a task that shows the state to be out of date. The master reports that
@@ -96,47 +87,51 @@ pub(super) fn may_have_run_in_lost_state(
         && store.is_unconfirmed(&instance.task_id)
 }
 
-/// Records the status of a task that no instance has. Returns whether the task must be left alone.
+/// Records the status of a task that no instance has, and that was not given up.
 pub(super) fn note_unknown_task(
     store: &mut Store,
     session: &mut Session,
     update: &Update,
     turn: &mut Turn<'_, '_>,
-) -> bool {
-    let (id, now) = (&update.task_id, turn.now);
-    let is_looking = store.restored.as_ref().is_some_and(|it| it.is_looking(now));
-    if !update.has_ended() && !is_looking && store.is_older_than(id) {
-        turn.publish(Event::OlderState(id.clone()));
-        begin(store, turn);
-        session.await_reports(now);
+) {
+    let id = &update.task_id;
+    let was_listed = (store.restored.as_ref()).is_some_and(|it| it.tasks.contains_key(id));
+    if update.has_ended() != was_listed {
+        return;
     }
-    let Some(restored) = &store.restored else {
-        return false;
-    };
-    let was_listed = restored.tasks.contains_key(id);
-    let is_expected = restored.is_looking(now) && !restored.given_up.contains(id);
-    let is_listed = !update.has_ended() && (was_listed || is_expected);
-    if is_listed != was_listed
-        && let Some(restored) = store.restored_mut()
+    if !was_listed {
+        notice(store, session, format!("task {id}"), turn);
+        turn.publish(Event::UnknownTask(id.clone()));
+    }
+    if let Some(restored) = store.restored_mut()
+        && restored.tasks.remove(id).is_none()
     {
-        if is_listed {
-            let agent = update.agent_id.clone().unwrap_or_default();
-            restored.tasks.insert(id.clone(), agent);
-            turn.publish(Event::UnknownTask(id.clone()));
-        } else {
-            restored.tasks.remove(id);
-        }
-        update_owners(store, id, now);
+        let agent = update.agent_id.clone().unwrap_or_default();
+        restored.tasks.insert(id.clone(), agent);
     }
-    is_listed
+    update_owners(store, id, turn.now);
 }
 
-/// Begins a restore because an unknown task has shown the state to be out of date.
-fn begin(store: &mut Store, turn: &mut Turn<'_, '_>) {
+/// Begins a restore, unless one is under way, because a task or a volume has shown the state to be out of date.
+pub(super) fn notice(
+    store: &mut Store,
+    session: &mut Session,
+    sign: String,
+    turn: &mut Turn<'_, '_>,
+) {
+    if store
+        .restored
+        .as_ref()
+        .is_some_and(|it| it.is_looking(turn.now))
+    {
+        return;
+    }
+    turn.publish(Event::OlderState(sign));
     let mut restored = store.restored.as_deref().cloned().unwrap_or_default();
     (restored.until, restored.absent) = (None, None);
     store.set_restored(Some(restored));
     look_for_unknown_tasks(store, turn);
+    session.await_reports(turn.now);
 }
 
 /// Gives the rollouts that an unknown task holds up their full time again. If it is a later task of a known instance,
@@ -202,7 +197,10 @@ pub(crate) fn note_unknown_volumes(store: &mut Store, agents: &Agents, now: Time
     // A volume stays listed while the resources of its agent are unknown.
     let lacks_resources = |it: &KnownAgent| it.resources.is_none();
     volumes.retain(|_, it| agents.active(&it.agent).is_none_or(lacks_resources));
-    volumes.extend(present.filter(|(id, _)| !known.contains(id)));
+    for (id, mut found) in present.filter(|(id, _)| !known.contains(id)) {
+        found.volume = restored.volumes.get(&id).and_then(|it| it.volume.clone());
+        volumes.insert(id, found);
+    }
     let (has_changed, has_tasks) = (volumes != restored.volumes, !restored.tasks.is_empty());
     if !is_looking && !has_tasks && volumes.is_empty() {
         store.set_restored(None);
@@ -226,29 +224,32 @@ pub(super) fn holds_up(store: &Store, service: &Workload) -> bool {
 /// Lets a service start instances in spite of its unknown tasks and volumes.
 ///
 /// If it has unknown tasks on inactive agents, and an active agent has an unknown volume that may hold its data, only
-/// those tasks are given up. The service then waits for the user's decision about the volume.
-pub(super) fn abandon(restored: &mut Restored, agents: &Agents, service: &Workload) {
-    let paths = service.spec().task.volume_paths();
+/// those tasks are given up. The service then waits for the user's decision about the volume, and this returns `false`.
+pub(super) fn abandon(
+    store: &mut Store,
+    agents: &Agents,
+    service: &Workload,
+    role: &Role,
+    now: Timestamp,
+) -> bool {
+    let Some(restored) = store.restored_mut() else {
+        return false;
+    };
     let shared = service.spec().task.group_volumes();
-    let copies = shared
+    let shared = shared
         .filter_map(|it| restored.copy_for(&VolumeName::in_group_of(&service.name, it.name)?));
-    let own = restored
-        .volumes
-        .values()
-        .filter(|it| paths.contains(&it.path) && it.path != PLACEHOLDER_PATH);
-    let has_appeared = (own.chain(copies.filter_map(|id| restored.volumes.get(id))))
+    let copies = shared.chain(restored.own_copy_for(service, None, role.as_str()));
+    let has_appeared = (copies.filter_map(|id| restored.volumes.get(id)))
         .any(|it| agents.active(&it.agent).is_some());
-    let tasks = restored.tasks_of(&service.name);
-    let lost: Vec<_> = tasks
-        .filter(|it| agents.active(it.1).is_none())
-        .map(|it| it.0.clone())
-        .collect();
+    let lost = restored
+        .tasks_of(&service.name)
+        .filter(|it| agents.active(it.1).is_none());
+    let lost: Vec<_> = lost.map(|it| it.0.clone()).collect();
     if lost.is_empty() || !has_appeared {
         restored.abandoned.insert(service.name.clone());
-        return;
+        return true;
     }
-    for task in lost {
-        restored.tasks.remove(&task);
-        restored.given_up.insert(task);
-    }
+    restored.tasks.retain(|id, _| !lost.contains(id));
+    lost.iter().for_each(|it| store.record_given_up(it, now));
+    false
 }

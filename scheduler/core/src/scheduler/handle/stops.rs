@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use messages::v1::TaskState;
+use model::Role;
 
 use super::ends::TaskEnd;
 use super::volume_requests::Loss;
@@ -15,9 +16,9 @@ use crate::event::Event;
 use crate::plan::StopReason;
 use crate::request::{Accepted, AfterKill, Answer, Change, Refusal};
 use crate::scheduler::Turn;
-use crate::scheduler::parts::{Agents, LaunchQueue, Store};
-use crate::state::{Goal, Instance, Phase, Workload};
-use crate::{Name, Timestamp};
+use crate::scheduler::parts::{Agents, Store};
+use crate::state::{Goal, Instance, Obstacle, Phase, Workload};
+use crate::{Name, Timestamp, VolumeId};
 
 /// Marks an instance as being killed. `reconciliation.rs` sends the kill when it is due.
 pub(crate) fn stop(
@@ -56,9 +57,6 @@ pub(crate) fn give_up(
     instance: &Instance,
     turn: &mut Turn<'_, '_>,
 ) {
-    if let Some(restored) = store.restored_mut() {
-        restored.given_up.extend(instance.task_ids().cloned());
-    }
     let message = format!("the agent on {} is unreachable", instance.agent.host);
     TaskEnd::inferred(workload, instance, TaskState::TaskUnreachable, message).record(store, turn);
 }
@@ -124,7 +122,7 @@ pub(crate) fn kill(
 pub(crate) fn unblock(
     store: &mut Store,
     agents: &Agents,
-    queue: &LaunchQueue,
+    role: &Role,
     name: &Name,
     turn: &mut Turn<'_, '_>,
 ) -> Result<(), Refusal> {
@@ -145,19 +143,53 @@ pub(crate) fn unblock(
             .filter(|it| !it.is_removed && !waits_for_more(it))
             .map(|it| it.name.clone())
             .collect();
-        if let Some(restored) = store.restored_mut() {
-            restore::abandon(restored, agents, &workload);
-            if restored.abandoned.contains(name) {
-                restored.abandoned.extend(consumers);
-            }
+        if restore::abandon(store, agents, &workload, role, turn.now)
+            && let Some(restored) = store.restored_mut()
+        {
+            restored.abandoned.extend(consumers);
         }
         return Ok(());
     }
-    let loss = Loss::of(store, agents, queue, &workload);
+    let loss = Loss::of(store, agents, &workload);
     if loss.is_empty() {
         let message = format!("'{name}' has no instance whose agent is away");
         return Err(Refusal::Conflict(message));
     }
     loss.accept(store, turn);
     Ok(())
+}
+
+/// Returns the copies with data that [`unblock`] would go on without.
+pub(crate) fn copies_at_stake(store: &Store, agents: &Agents, name: &Name) -> Vec<VolumeId> {
+    let Some(workload) = store.workloads.get(name) else {
+        return Vec::new();
+    };
+    match &workload.obstacle {
+        Some(Obstacle::UnknownVolume(id)) => vec![id.clone()],
+        _ if restore::holds_up(store, workload) => Vec::new(),
+        _ => {
+            let lost = Loss::of(store, agents, workload).volumes.into_iter();
+            let with_data = lost.filter(|it| !it.is_placeholder());
+            (with_data.filter_map(|it| Some(store.volumes.get(&it)?.current()?.id.clone())))
+                .collect()
+        }
+    }
+}
+
+/// Refuses to go on without a copy that the user was not told of.
+pub(crate) fn check_named(
+    store: &Store,
+    agents: &Agents,
+    name: &Name,
+    named: &[VolumeId],
+) -> Result<(), Refusal> {
+    match copies_at_stake(store, agents, name)
+        .iter()
+        .find(|it| !named.contains(it))
+    {
+        Some(other) => Err(Refusal::Conflict(format!(
+            "'{name}' now also waits for the volume {other}: try again"
+        ))),
+        None => Ok(()),
+    }
 }

@@ -17,7 +17,7 @@ use crate::state::{Goal, Instance, Phase};
 /// Time after an outage in which an agent repeats the updates that were not acknowledged.
 const RESEND_TIME: Duration = Duration::from_secs(60);
 
-/// Applies an update to its instance. A task that no instance has is listed after a restore, and otherwise killed.
+/// Applies an update to its instance. A task that no instance has is killed if it was given up, and otherwise listed.
 pub(crate) fn received(
     store: &mut Store,
     session: &mut Session,
@@ -26,8 +26,10 @@ pub(crate) fn received(
     turn: &mut Turn<'_, '_>,
 ) {
     let Some((workload, old)) = store.find_task(&update.task_id) else {
-        if !restore::note_unknown_task(store, session, update, turn) {
-            kill_stray(update, turn);
+        if store.counts_as_ended(&update.task_id) {
+            kill_stray(store, update, turn);
+        } else {
+            restore::note_unknown_task(store, session, update, turn);
         }
         return;
     };
@@ -68,6 +70,9 @@ pub(crate) fn received(
     if let TaskState::TaskStarting | TaskState::TaskRunning | TaskState::TaskFinished = update.state
     {
         volume_mounts::task_started(store, &old);
+    }
+    if update.state == TaskState::TaskRunning {
+        store.record_seen(&old);
     }
 
     let (spec, mut new) = (workload.spec_of(&old), Instance::clone(&old));
@@ -137,7 +142,10 @@ fn set_phase(instance: &mut Instance, reported: Phase, update: &Update, now: Tim
 }
 
 /// Kills a task that was given up while its agent was unreachable.
-fn kill_stray(update: &Update, turn: &mut Turn<'_, '_>) {
+fn kill_stray(store: &mut Store, update: &Update, turn: &mut Turn<'_, '_>) {
+    if update.has_ended() && update.uuid.is_some() {
+        store.record_confirmed_end(&update.task_id);
+    }
     if let Phase::Staging | Phase::Starting | Phase::Running = update.phase() {
         let (task_id, agent_id) = (update.task_id.clone(), update.agent_id.clone());
         turn.publish(Event::KilledStray(task_id.clone()));

@@ -60,12 +60,18 @@ pub(super) fn displaced_instance(store: &Store, name: &Name) -> Option<Instance>
         let Owner::Instance(_, id) = &volume.name.owner else {
             return None;
         };
-        let mut copies = volume.copies.iter();
-        let is_open = copies.any(|it| it.state == CopyState::Abandoned(None));
-        (is_open && store.instance_of(&volume.name.owner).is_none()).then(|| Instance {
-            id: id.clone(),
-            launches: volume.launches.max(1),
-            ..Instance::default()
+        let abandoned = volume
+            .kept()
+            .filter(|it| it.state == CopyState::Abandoned(None))
+            .map(|it| it.since)
+            .max()?;
+        (volume.moving.is_none() && store.instance_of(&volume.name.owner).is_none()).then(|| {
+            Instance {
+                staged: abandoned,
+                id: id.clone(),
+                launches: volume.launches.max(1),
+                ..Instance::default()
+            }
         })
     })
 }

@@ -17,15 +17,16 @@ use std::time::Duration;
 use model::AgentId;
 
 use super::destinations::Cargo;
+use super::imports::check_out_of_reach;
 use super::stops;
-use super::volume_requests::tasks_on;
+use super::volume_requests::{abandon, tasks_on};
 use crate::placement::Room;
 use crate::plan::StopReason;
 use crate::request::{MoveStep, Refusal};
 use crate::scheduler::parts::{Agents, ListState, Settings, Store, Volumes};
 use crate::scheduler::turn::Timers;
 use crate::scheduler::{Timer, Turn};
-use crate::state::{CopyState, Goal, MoveStage, Volume, VolumeMove};
+use crate::state::{CopyState, Goal, MoveStage, Owner, Volume, VolumeMove};
 use crate::{MoveId, Timestamp, VolumeId};
 
 /// Time after a command's latest request at which its move counts as interrupted. A new leader starts it again.
@@ -116,6 +117,7 @@ impl VolumeMover<'_> {
             since: turn.now,
             stage: MoveStage::Preparing,
             is_import: false,
+            megabytes: None,
         };
         for earlier in bound.iter().filter_map(|it| it.moving.as_ref()) {
             self.cancel(&self.store.volumes_of_move(&earlier.id), turn.now);
@@ -151,6 +153,11 @@ impl VolumeMover<'_> {
         if moving.iter().any(|it| it.incoming().is_none()) {
             return Err(conflict("the new volumes don't exist yet"));
         }
+        if is_import(volume) {
+            return moving
+                .iter()
+                .try_for_each(|it| check_out_of_reach(self.store, self.agents, it));
+        }
         let is_left = |it: &&Arc<Volume>| it.moving.as_ref().is_none_or(|it| it.id != *id);
         match self.store.bound_to(volume).into_iter().find(is_left) {
             Some(left) => Err(conflict(format!(
@@ -162,7 +169,7 @@ impl VolumeMover<'_> {
     }
 
     fn stop(&mut self, volume: &Volume, turn: &mut Turn<'_, '_>) {
-        let current = volume.current().into_iter();
+        let current = volume.current().into_iter().filter(|_| !is_import(volume));
         let tasks: Vec<_> = current
             .flat_map(|it| tasks_on(self.store, &volume.name, &it.id))
             .collect();
@@ -180,10 +187,14 @@ impl VolumeMover<'_> {
     }
 
     fn finish(&mut self, moving: &[Arc<Volume>], turn: &mut Turn<'_, '_>) -> Result<(), Refusal> {
-        let is_stopped =
-            |it: &Arc<Volume>| it.being_filled().is_some() && self.store.is_at_rest(it);
+        let is_stopped = |it: &Arc<Volume>| {
+            it.being_filled().is_some() && (is_import(it) || self.store.is_at_rest(it))
+        };
         if !moving.iter().all(is_stopped) {
             return Err(conflict("the instance has not stopped yet"));
+        }
+        for volume in moving.iter().filter(|it| is_import(it)) {
+            self.abandon_for_import(volume, turn);
         }
         let mut new_ids = BTreeMap::new();
         for (volume, copy) in moving.iter().filter_map(|it| Some((it, it.incoming()?))) {
@@ -213,7 +224,22 @@ impl VolumeMover<'_> {
         Ok(())
     }
 
-    fn cancel(&mut self, moving: &[Arc<Volume>], now: Timestamp) {
+    /// Gives up the copies that an import takes the place of. An instance's volumes must all be on one agent, so that
+    /// includes those which its present version doesn't have.
+    fn abandon_for_import(&mut self, volume: &Volume, turn: &mut Turn<'_, '_>) {
+        let siblings = self.store.owned_by(volume.name.owner.clone());
+        let left = siblings.filter(|it| matches!(it.name.owner, Owner::Instance(..)));
+        let left = left
+            .filter(|it| it.incoming().is_none())
+            .map(|it| it.name.clone());
+        for name in left.chain([volume.name.clone()]).collect::<Vec<_>>() {
+            // Otherwise the loss of the current copy would cancel the import.
+            self.store.edit_volume(&name, |it| it.moving = None);
+            abandon(self.store, &name, turn);
+        }
+    }
+
+    pub(super) fn cancel(&mut self, moving: &[Arc<Volume>], now: Timestamp) {
         for volume in moving {
             self.resume_rollouts(volume, now);
             self.store.edit_volume(&volume.name, Volume::cancel_move);
@@ -223,7 +249,10 @@ impl VolumeMover<'_> {
     /// Lets the instances of a move run again, when its lease has expired.
     pub(crate) fn expire(&mut self, id: &MoveId, now: Timestamp) {
         let moving = self.store.volumes_of_move(id);
-        if moving.iter().any(|it| it.incoming().is_none()) {
+        if moving
+            .iter()
+            .any(|it| it.incoming().is_none() || is_import(it))
+        {
             return self.cancel(&moving, now);
         }
         for volume in &moving {
@@ -282,6 +311,10 @@ impl VolumeMover<'_> {
     }
 }
 
+fn is_import(volume: &Volume) -> bool {
+    volume.moving.as_ref().is_some_and(|it| it.is_import)
+}
+
 /// Starts the lease of a move, or starts it again.
 pub(crate) fn renew_lease(timers: &mut Timers, id: &MoveId, now: Timestamp) {
     timers.set(Timer::EndMove(id.clone()), now + MOVE_LEASE);
@@ -314,6 +347,6 @@ fn check_live(moving: &[Arc<Volume>], id: &MoveId) -> Result<(), Refusal> {
     })
 }
 
-fn conflict(reason: impl Into<String>) -> Refusal {
+pub(super) fn conflict(reason: impl Into<String>) -> Refusal {
     Refusal::Conflict(reason.into())
 }

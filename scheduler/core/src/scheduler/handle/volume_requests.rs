@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::stops;
-use crate::plan::{StopReason, on_volumes};
+use crate::plan::StopReason;
 use crate::request::Refusal;
 use crate::scheduler::Turn;
-use crate::scheduler::parts::{Agents, LaunchQueue, ListState, Store};
+use crate::scheduler::parts::{Agents, ListState, Store};
 use crate::state::{
     CopyState, Goal, Instance, Obstacle, Owner, Phase, VolumeCopy, VolumeName, Workload,
 };
@@ -24,21 +24,23 @@ pub(super) struct Loss {
 
 impl Loss {
     /// Finds what a workload waits for. The loss of an agent also takes the connected volumes there.
-    pub(super) fn of(
-        store: &Store,
-        agents: &Agents,
-        queue: &LaunchQueue,
-        workload: &Workload,
-    ) -> Self {
+    pub(super) fn of(store: &Store, agents: &Agents, workload: &Workload) -> Self {
         let name = &workload.name;
         let mut tasks = store.instances_of([name]);
         tasks.retain(|(_, it)| it.phase == Phase::Unreachable);
         let mut lost_agents: BTreeSet<_> = tasks.iter().map(|(_, it)| &it.agent.id).collect();
 
-        let launches = queue.get(name).map_or(&[][..], |it| &it.launches);
-        let own = on_volumes(workload, launches).flat_map(|it| store.own_copies(name, it));
+        let idle = workload
+            .volume_holders()
+            .filter(|it| it.phase == Phase::Idle);
+        let waiting =
+            idle.filter(|it| workload.wants(it) && !workload.finished.contains_key(&it.id));
+        let own = waiting.flat_map(|it| store.own_copies(name, it));
         let mut awaited: Vec<_> = own.map(|(volume, copy)| (&**volume, copy)).collect();
-        if let Some(target) = workload.target().filter(|_| workload.waiting.is_some()) {
+        if let Some(target) = workload
+            .target()
+            .filter(|_| workload.waiting.is_some() || workload.obstacle.is_some())
+        {
             let shared = store.volumes_for(name, &target.spec.task);
             awaited.extend(shared.filter_map(|it| Some((&**it, it.current()?))));
             awaited.extend(store.pinned_by(workload, &target.spec.task));
@@ -48,7 +50,8 @@ impl Loss {
             match agents.volume_obstacle(copy) {
                 // Without the list, the scheduler can't tell a missing agent from a full one.
                 None if agents.list_state() != ListState::Refused => continue,
-                Some(Obstacle::VolumeMissing(_)) if agents.active(&copy.agent.id).is_some() => {}
+                Some(Obstacle::VolumeMissing(_) | Obstacle::CopyReplaced(_))
+                    if agents.active(&copy.agent.id).is_some() => {}
                 _ => _ = lost_agents.insert(&copy.agent.id),
             }
             volumes.insert(volume.name.clone());

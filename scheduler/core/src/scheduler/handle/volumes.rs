@@ -177,14 +177,7 @@ impl VolumeHandler<'_> {
             }
         }
         for owner in owners {
-            // Another instance may have taken its part by now, so this one becomes the spare that starts last.
-            if self.store.settle(&owner, turn.now)
-                && let Owner::Instance(name, id) = owner
-                && let Some(service) = self.store.edit(&name)
-            {
-                service.spares.retain(|it| *it != id);
-                service.spares.insert(0, id);
-            }
+            self.store.settle_as_spare(&owner, turn.now);
         }
     }
 

@@ -15,7 +15,7 @@ use model::{AgentId, Role, abilities};
 
 use super::{KnownAgent, Presence};
 use crate::scheduler::{Changed, ClockStep, Effect, Timer, Turn};
-use crate::state::{Agent, NetworkSupport, Obstacle, VolumeCopy};
+use crate::state::{Agent, CopyState, NetworkSupport, Obstacle, VolumeCopy};
 use crate::{Timestamp, VolumeId};
 
 /// Interval at which the master is asked for its agents while that list is needed. Each agent adds
@@ -153,6 +153,9 @@ impl Agents {
 
     /// Returns why no task can be launched on a copy.
     pub(crate) fn volume_obstacle(&self, copy: &VolumeCopy) -> Option<Obstacle> {
+        if let CopyState::Outdated(successor) = &copy.state {
+            return Some(Obstacle::CopyReplaced(successor.host.clone()));
+        }
         let host = copy.agent.host.clone();
         let known = self.get(&copy.agent.id);
         match self.active(&copy.agent.id) {

@@ -4,6 +4,7 @@
 
 pub(super) mod agents;
 pub(super) mod claims;
+pub(super) mod descriptions;
 mod failures;
 mod known_agent;
 pub(super) mod launch_queue;
@@ -19,6 +20,7 @@ use std::collections::BTreeSet;
 
 pub(crate) use agents::{Agents, DrainCause, ListState};
 pub(crate) use claims::OpenClaims;
+pub(crate) use descriptions::Descriptions;
 pub(crate) use failures::Failures;
 pub(crate) use known_agent::{KnownAgent, Presence};
 pub(crate) use launch_queue::{Demand, LaunchQueue};

@@ -17,6 +17,8 @@ use crate::state::{Owner, State, Volume, VolumeName};
 /// The settings of the decision core.
 #[derive(Debug, Clone)]
 pub struct Config {
+    /// The scheduler's name, by which it knows the copies of its volumes.
+    pub name: String,
     /// The role whose resources are used, and for which volumes are reserved.
     pub role: Role,
     /// The roles and users of top-level groups.

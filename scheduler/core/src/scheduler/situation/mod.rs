@@ -5,11 +5,13 @@ pub(super) mod pinning;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::parts::{Agents, ListState, Ports, Presence, Routers, Session, Settings, Store};
+use super::parts::{
+    Agents, Descriptions, ListState, Ports, Presence, Routers, Session, Settings, Store,
+};
 use crate::placement::Constraints;
 use crate::plan::{PortFacts, Situation, Unknown, Wait};
 use crate::spec::Service;
-use crate::state::{Goal, Instance, Owner, Phase, Stage, Workload};
+use crate::state::{Goal, Instance, Obstacle, Owner, Phase, Stage, Volume, Workload};
 use crate::{Name, Timestamp};
 use fit::Fit;
 
@@ -19,7 +21,7 @@ pub(super) fn gather<'a>(
     store: &'a Store,
     session: &Session,
     settings: &'a Settings,
-    (ports, routers): (&'a Ports, &'a Routers),
+    (ports, routers, descriptions): (&'a Ports, &'a Routers, &Descriptions),
     wait: Option<Wait>,
     now: Timestamp,
 ) -> Situation<'a> {
@@ -31,12 +33,14 @@ pub(super) fn gather<'a>(
     let idle = workload
         .volume_holders()
         .filter(|it| it.phase == Phase::Idle);
+    let obstacle = |volume: &Volume| {
+        let unchecked = || descriptions.unchecked(volume, store, agents);
+        (agents.volume_obstacle(volume.current()?))
+            .or_else(|| Some(Obstacle::CopyUnchecked(unchecked()?.agent.host.clone())))
+    };
     let obstacles = idle.filter_map(|instance| {
         let mut copies = store.own_copies(name, instance);
-        Some((
-            &instance.id,
-            copies.find_map(|(_, it)| agents.volume_obstacle(it))?,
-        ))
+        Some((&instance.id, copies.find_map(|(it, _)| obstacle(it))?))
     });
     let moving = store
         .own_volumes(name)
@@ -46,7 +50,10 @@ pub(super) fn gather<'a>(
         });
     let used = store.used_ports(store.used_by(name));
     let group = workload.is_member().then(|| name.group()).flatten();
-    let (pinning, mut successors) = (pinning::gather(store, agents, workload), fit.successors());
+    let (pinning, mut successors) = (
+        pinning::gather(store, agents, workload, obstacle),
+        fit.successors(),
+    );
     for old in workload
         .tasks()
         .filter(|it| it.config != workload.serving().config)
@@ -62,7 +69,7 @@ pub(super) fn gather<'a>(
         moving: moving.collect(),
         pinning,
         volume_obstacles: obstacles.collect(),
-        unknown: unknown(store, workload, session, agents, now),
+        unknown: unknown(store, fit, session, now),
         ports: PortFacts {
             config: &settings.config().proxy,
             proxies: ports.reports(),
@@ -120,13 +127,8 @@ fn count_agents(agents: &Agents, workload: &Workload) -> Option<u32> {
 }
 
 /// Returns the facts about the tasks and volumes that the state may not know.
-fn unknown<'a>(
-    store: &'a Store,
-    workload: &Workload,
-    session: &Session,
-    agents: &Agents,
-    now: Timestamp,
-) -> Unknown<'a> {
+fn unknown<'a>(store: &'a Store, fit: &Fit<'a>, session: &Session, now: Timestamp) -> Unknown<'a> {
+    let (workload, agents, role) = (fit.workload, fit.agents, fit.role.as_str());
     let restored = store.restored_for(&workload.name);
     let first_due = session.first_reports_due();
     let is_looking = restored.is_some_and(|it| it.is_looking(now));
@@ -135,7 +137,16 @@ fn unknown<'a>(
     let is_singleton = workload.spec().service().is_some_and(Service::is_singleton);
     let awaits_first = is_early || (is_singleton && workload.stable.is_some());
     let due = [first_due.filter(|_| awaits_first), session.reports_due()];
+    // A copy that this leader has seen in use, or that a user has chosen, is the latest.
+    let rivals = restored.into_iter().flat_map(|restored| {
+        let is_settled = |id| store.is_trusted(id) || restored.adopted_copies.contains(id);
+        let open =
+            (workload.volume_holders()).filter(move |it| !it.volumes.values().all(is_settled));
+        open.filter_map(|it| Some((&it.id, restored.own_copy_for(workload, Some(&it.id), role)?)))
+    });
     Unknown {
+        rivals: rivals.collect(),
+        stray: restored.and_then(|it| it.own_copy_for(workload, None, role)),
         restored,
         is_early,
         reports_due: due.into_iter().flatten().filter(|it| *it > now).min(),

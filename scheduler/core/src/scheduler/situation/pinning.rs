@@ -1,6 +1,7 @@
 //! The facts about the volumes of a task's group, and the choice of their agent.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use model::AgentId;
 
@@ -15,7 +16,12 @@ use crate::state::{
 };
 
 /// Returns the facts about the volumes that a workload's next tasks get from its group.
-pub(crate) fn gather<'a>(store: &'a Store, agents: &Agents, workload: &'a Workload) -> Pinning<'a> {
+pub(crate) fn gather<'a>(
+    store: &'a Store,
+    agents: &Agents,
+    workload: &'a Workload,
+    obstacle: impl Fn(&Volume) -> Option<Obstacle>,
+) -> Pinning<'a> {
     let target = workload.target().map(|it| &it.spec.task);
     let Some(task) = target.filter(|it| it.has_group_volumes()) else {
         return Pinning::default();
@@ -34,6 +40,7 @@ pub(crate) fn gather<'a>(store: &'a Store, agents: &Agents, workload: &'a Worklo
         .find_map(Volume::being_filled);
     let split =
         agent.and_then(|one| Some(apart(one, &all().find(|it| it.agent.id != one.id)?.agent)));
+    let absence = (pinned.map(|(volume, _)| volume).into_iter().chain(shared())).find_map(obstacle);
     let creates = copies.len() < task.group_volumes().count();
     let restored = store.restored_for(name);
     let tasks = store
@@ -44,9 +51,10 @@ pub(crate) fn gather<'a>(store: &'a Store, agents: &Agents, workload: &'a Worklo
     Pinning {
         hold: (restored.and_then(|it| against_restored(store, it, name, task, creates)))
             .or(moving.map(|it| Obstacle::VolumesMoving(it.agent.host.clone())))
-            .or(split),
+            // Nothing can be moved from an agent that is away.
+            .or(split.filter(|_| matches!(absence, None | Some(Obstacle::AgentDeactivated(_))))),
         ending: tasks.filter(|it| is_ending(it.1)).collect(),
-        absence: all().find_map(|it| agents.volume_obstacle(it)),
+        absence,
         misfit: agent.and_then(|it| misfit(store, agents, name, task, it)),
         agent,
         copies: copies.iter().map(|it| &it.id).collect(),
@@ -170,7 +178,20 @@ pub(crate) fn agents_for(
     if let Some((_, copy)) = state.pinned_by(workload, task) {
         return Some([copy.agent.id.clone()].into());
     }
-    let consumers: Vec<_> = (state.connected(workload).into_iter())
+    let is_able = |it: &KnownAgent| is_sound(&it.agent.id) && it.has_room(task);
+    best_agents(state, agents, &state.connected(workload), is_able)
+}
+
+/// Returns the agents that satisfy the constraints of all these workloads. Prefers those that have room for all of them.
+pub(crate) fn best_agents(
+    state: &State,
+    agents: &Agents,
+    workloads: &[&Arc<Workload>],
+    is_able: impl Fn(&KnownAgent) -> bool,
+) -> Option<BTreeSet<AgentId>> {
+    let consumers: Vec<_> = workloads
+        .iter()
+        .copied()
         .filter(|it| !it.is_removed)
         .collect();
     let constraints: Vec<_> = consumers
@@ -189,7 +210,6 @@ pub(crate) fn agents_for(
             .map(|it| it.agent.id.clone());
         Some(ids.collect::<BTreeSet<_>>()).filter(|it| !it.is_empty())
     };
-    let is_able = |it: &KnownAgent| is_sound(&it.agent.id) && it.has_room(task);
     select(&|it| is_able(it) && it.resources.as_ref().is_some_and(|it| has_enough(&it.free)))
         .or_else(|| {
             select(&|it| {

@@ -3,6 +3,7 @@
 //! Handlers read the state through `Deref`. They can change it only through these methods, which record what has to
 //! be written and what has [`Changed`].
 
+mod ended_tasks;
 mod references;
 mod task_ids;
 mod tasks;
@@ -17,6 +18,7 @@ use imbl::OrdMap;
 use model::claims::ClaimStatus;
 use model::{FrameworkId, TaskId};
 
+pub use self::ended_tasks::MAX_GIVEN_UP_TASKS;
 use crate::plan::Plan;
 use crate::records::Write;
 use crate::request::Refusal;
@@ -26,7 +28,7 @@ use crate::state::{
     Deployment, DiscardedVolume, Group, GroupNetwork, Outcome, Restored, Secret, State, Uptime,
     Waiting, Workload,
 };
-use crate::{DeploymentId, Name, Timestamp, Version, VolumeId, records};
+use crate::{DeploymentId, InstanceId, Name, Timestamp, Version, VolumeId, records};
 
 /// Number of ended deployments that are kept.
 pub const MAX_PAST_DEPLOYMENTS: usize = 1000;
@@ -46,6 +48,9 @@ pub(crate) struct Store {
     tasks: BTreeMap<TaskId, tasks::TaskEntry>,
     references: references::References,
     launch_times: task_ids::LaunchTimes,
+    ended_tasks: ended_tasks::EndedTasks,
+    /// The instances with volumes whose latest task this leader has launched or seen running.
+    seen_instances: BTreeSet<InstanceId>,
     volume_index: volumes::VolumeIndex,
 }
 
@@ -63,6 +68,7 @@ impl Store {
             state: state.clone(),
             written: state.clone(),
             launch_times: task_ids::LaunchTimes::new(state.launched, now),
+            ended_tasks: ended_tasks::EndedTasks::new(&state),
             ..Self::default()
         };
         for workload in state.workloads.values() {

@@ -82,6 +82,9 @@ impl Store {
         now: Timestamp,
     ) -> Arc<Instance> {
         self.index_tasks(name, &instance, now);
+        if instance.phase != Phase::Idle {
+            self.record_seen(&instance);
+        }
         self.put_instance(name, instance)
     }
 
@@ -128,6 +131,7 @@ impl Store {
 
     pub(crate) fn remove_instance(&mut self, name: &Name, instance: &Instance) {
         self.unindex_tasks(name, instance);
+        self.seen_instances.remove(&instance.id);
         if let Some(workload) = self.edit(name) {
             workload.instances.remove(&instance.id);
         }
@@ -146,6 +150,18 @@ impl Store {
                 .collect();
             self.changes.extend(local.into_iter().map(Changed::Address));
         }
+    }
+
+    /// Records that an instance's task exists now. So no later state has launched another one, or replaced its copies.
+    pub(crate) fn record_seen(&mut self, instance: &Instance) {
+        if !instance.volumes.is_empty() {
+            self.seen_instances.insert(instance.id.clone());
+        }
+        instance.copies().for_each(|it| self.trust(it));
+    }
+
+    pub(crate) fn has_seen(&self, instance: &InstanceId) -> bool {
+        self.seen_instances.contains(instance)
     }
 
     pub(crate) fn is_unconfirmed(&self, task: &TaskId) -> bool {

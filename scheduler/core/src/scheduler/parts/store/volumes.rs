@@ -3,6 +3,7 @@
 //! An idle instance refers to the current copies of its volumes, and is on their agent. [`Store::settle`] sees to that.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 use std::sync::Arc;
 
 use crate::request::Refusal;
@@ -21,15 +22,23 @@ pub(super) struct VolumeIndex {
     discarding: BTreeSet<VolumeName>,
     /// Those whose current copy is from a release that did not store its disk.
     without_disks: BTreeSet<VolumeName>,
+    /// Those that have changed since their descriptions were last sent.
+    edited: BTreeSet<VolumeName>,
+    /// The copies on which this leader has launched or seen a task.
+    trusted: BTreeSet<VolumeId>,
 }
 
 impl VolumeIndex {
     pub(super) fn update(&mut self, old: Option<&Volume>, new: &Volume) {
         for copy in old.iter().flat_map(|it| &it.copies) {
             self.by_copy.remove(&copy.id);
+            if new.current().is_none_or(|it| it.id != copy.id) {
+                self.trusted.remove(&copy.id);
+            }
         }
         let ids = new.copies.iter().map(|it| it.id.clone());
         self.by_copy.extend(ids.map(|id| (id, new.name.clone())));
+        self.edited.insert(new.name.clone());
         let has_discarded = new.copies.iter().any(|it| it.state == CopyState::Discarded);
         let lacks_disk = new.current().is_some_and(|it| it.disk.is_none());
         set_member(&mut self.moving, &new.name, new.moving.is_some());
@@ -44,6 +53,29 @@ impl Store {
         let volume = self.volumes.get(self.volume_index.by_copy.get(id)?)?;
         let copy = volume.copies.iter().find(|it| it.id.as_str() == id)?;
         Some((Arc::clone(volume), copy.clone()))
+    }
+
+    /// Returns whether a volume has this copy, or it is to be destroyed.
+    pub(crate) fn knows_copy(&self, id: &str) -> bool {
+        self.volume_index.by_copy.contains_key(id) || self.discarded_volumes.contains_key(id)
+    }
+
+    pub(super) fn trust(&mut self, id: &VolumeId) {
+        if self
+            .copy(id.as_str())
+            .is_some_and(|(_, it)| it.is_current())
+        {
+            self.volume_index.trusted.insert(id.clone());
+        }
+    }
+
+    /// Returns whether this leader has launched or seen a task on a current copy.
+    pub(crate) fn is_trusted(&self, id: &VolumeId) -> bool {
+        self.volume_index.trusted.contains(id)
+    }
+
+    pub(crate) fn take_edited_volumes(&mut self) -> BTreeSet<VolumeName> {
+        mem::take(&mut self.volume_index.edited)
     }
 
     /// Returns a copy that a request names.
@@ -174,5 +206,16 @@ impl Store {
             self.put_instance(name, new);
         }
         old.is_none()
+    }
+
+    /// Does the same. An instance that is added becomes the spare that starts last, since another may have taken its part.
+    pub(crate) fn settle_as_spare(&mut self, owner: &Owner, now: Timestamp) {
+        if self.settle(owner, now)
+            && let Owner::Instance(name, id) = owner
+            && let Some(workload) = self.edit(name)
+        {
+            workload.spares.retain(|it| it != id);
+            workload.spares.insert(0, id.clone());
+        }
     }
 }

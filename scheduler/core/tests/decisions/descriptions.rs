@@ -1,0 +1,275 @@
+//! Restores in a cluster whose agents describe their copies, and imports into volumes without a copy within reach.
+
+use std::time::Duration;
+
+use messages::v1::TaskState;
+use scheduler_core::records::Records;
+use scheduler_core::request::{Adoption, Change, Import, ImportTarget, MoveStep, Request};
+use scheduler_core::spec::{Spec, Volume, VolumeSource};
+use scheduler_core::state::Obstacle;
+use scheduler_core::{MoveId, VolumeId};
+
+use crate::cluster::{Cluster, name, put, service};
+use crate::group_volumes::{consumer, copy, deploy_all, mounted};
+use crate::restored::restore_records;
+use crate::volumes::{database, volume_id, volume_with};
+
+/// Returns a cluster with the database `shop/db`, on a volume of its own or of its group.
+fn with_database(is_shared: bool) -> Cluster {
+    let mut cluster = Cluster::new(0);
+    cluster.descriptions = Some(Default::default());
+    (0..3).for_each(|_| cluster.add_agent());
+    cluster.deploy(if is_shared {
+        consumer("db", 1, &["data"])
+    } else {
+        put("shop/db", database("db", 1))
+    });
+    cluster.pass(5);
+    cluster
+}
+
+/// Returns the copy on which the database runs.
+fn used_copy(cluster: &Cluster) -> Option<VolumeId> {
+    let task = cluster.running.values().next()?;
+    mounted(cluster)
+        .pop_first()
+        .or_else(|| Some(volume_id(task).as_str().into()))
+}
+
+fn take_steps(cluster: &mut Cluster, copy: &VolumeId, id: &MoveId) {
+    for step in [MoveStep::Stop, MoveStep::Finish] {
+        cluster.pass(10);
+        let request = Request::MoveVolumes(copy.clone(), step(id.clone()));
+        cluster.request(request).unwrap();
+    }
+    cluster.pass(20);
+}
+
+/// Moves the database to the next agent, and returns that.
+fn move_database(cluster: &mut Cluster) -> String {
+    let (copy, from) = (used_copy(cluster).unwrap(), cluster.agents()[0].to_owned());
+    let to = format!("a{}", (from[1..].parse::<u32>().unwrap() + 1) % 3);
+    let begin = MoveStep::Begin(to.as_str().into());
+    cluster
+        .request(Request::MoveVolumes(copy.clone(), begin))
+        .unwrap();
+    let id = volume_with(cluster, &copy).moving.unwrap().id;
+    take_steps(cluster, &copy, &id);
+    assert_eq!(cluster.agents(), [to.as_str()]);
+    to
+}
+
+/// Ends all tasks, as a power cut does, and starts a scheduler with older records.
+fn go_back(cluster: &mut Cluster, export: Records, is_marked: bool) {
+    for task in cluster.running.clone().keys() {
+        cluster.end(task, TaskState::TaskFailed);
+    }
+    if is_marked {
+        restore_records(cluster, export);
+    } else {
+        cluster.records = export;
+    }
+    cluster.restart_after(Duration::from_secs(60));
+    cluster.pass(100);
+}
+
+/// Runs a case for both kinds of volumes, with a restore and with an older file that is put back.
+fn in_all_ways(case: impl Fn(&mut Cluster, bool)) {
+    for (is_shared, is_marked) in [(false, false), (false, true), (true, false), (true, true)] {
+        case(&mut with_database(is_shared), is_marked);
+    }
+}
+
+#[test]
+fn the_newest_copy_wins_after_a_restore() {
+    in_all_ways(|cluster, is_marked| {
+        let export = cluster.records.clone();
+        move_database(cluster);
+        move_database(cluster);
+        let (newest, launched) = (used_copy(cluster), cluster.launched.len());
+        go_back(cluster, export, is_marked);
+        assert_eq!(
+            (used_copy(cluster), cluster.launched.len()),
+            (newest.clone(), launched + 1)
+        );
+        let volume = volume_with(cluster, &newest.unwrap());
+        assert_eq!(
+            (volume.copies.len(), volume.newest().unwrap().generation),
+            (3, 3)
+        );
+    });
+}
+
+#[test]
+fn a_replaced_copy_never_serves_while_its_successor_is_away() {
+    in_all_ways(|cluster, is_marked| {
+        let export = cluster.records.clone();
+        let host = move_database(cluster);
+        let (newest, launched) = (used_copy(cluster), cluster.launched.len());
+        cluster.unreachable.insert(host.clone());
+        go_back(cluster, export, is_marked);
+        let obstacle = cluster.workload("shop/db").obstacle.clone();
+        assert_eq!(
+            (obstacle, cluster.launched.len()),
+            (Some(Obstacle::CopyReplaced(host)), launched)
+        );
+        cluster.heal();
+        cluster.pass(100);
+        assert_eq!(used_copy(cluster), newest);
+    });
+}
+
+#[test]
+fn of_two_copies_without_descriptions_a_user_must_choose() {
+    for is_shared in [false, true] {
+        let cluster = &mut with_database(is_shared);
+        let export = cluster.records.clone();
+        move_database(cluster);
+        let (newest, launched) = (used_copy(cluster).unwrap(), cluster.launched.len());
+        cluster.descriptions = Some(Default::default());
+        go_back(cluster, export, true);
+        let obstacle = cluster.workload("shop/db").obstacle.clone();
+        assert_eq!(
+            (obstacle, cluster.launched.len()),
+            (Some(Obstacle::UnknownVolume(newest.clone())), launched)
+        );
+        let adoption = Adoption::Volumes(vec![newest.clone()]);
+        cluster
+            .request(Request::Adopt(name("shop/db"), adoption))
+            .unwrap();
+        cluster.pass(30);
+        assert_eq!(used_copy(cluster), Some(newest));
+    }
+}
+
+#[test]
+fn tasks_that_run_a_stored_version_are_adopted_without_a_request() {
+    in_all_ways(|cluster, is_marked| {
+        cluster.deploy(put("web", service("web", 2, |_| {})));
+        let export = cluster.records.clone();
+        cluster.deploy(Change::Restart(name("web")));
+        cluster.deploy(Change::Restart(name("shop/db")));
+        let running = cluster.running.clone();
+        cluster.records = export.clone();
+        if is_marked {
+            restore_records(cluster, export);
+        }
+        cluster.restart_after(Duration::from_secs(60));
+        cluster.pass(100);
+        assert_eq!(cluster.running, running);
+        assert_eq!(cluster.scheduler.tasks().len(), 3);
+        assert!(
+            cluster
+                .scheduler
+                .state()
+                .restored
+                .as_ref()
+                .unwrap()
+                .tasks
+                .is_empty()
+        );
+    });
+}
+
+fn import(cluster: &mut Cluster, target: ImportTarget) -> Result<VolumeId, String> {
+    let request = Request::Import(Import {
+        target,
+        to: None,
+        megabytes: None,
+    });
+    // The first request may only ask for the list of agents.
+    let accepted = cluster
+        .request(request.clone())
+        .or_else(|_| cluster.request(request));
+    let id = accepted.map_err(|it| it.to_string())?.import.unwrap();
+    cluster.pass(10);
+    let volume = cluster.scheduler.state().moving(&id).next().unwrap();
+    let incoming = volume.incoming().unwrap().id.clone();
+    take_steps(cluster, &incoming, &id);
+    Ok(incoming)
+}
+
+fn of_shop(volume: &str) -> ImportTarget {
+    ImportTarget::Group {
+        group: name("shop"),
+        name: volume.to_owned(),
+    }
+}
+
+#[test]
+fn an_import_takes_the_place_of_a_lost_copy_and_no_task_starts_on_an_empty_one() {
+    for is_shared in [false, true] {
+        let cluster = &mut with_database(is_shared);
+        let id = cluster.workload("shop/db").instances.keys().next().cloned();
+        let target = if is_shared {
+            of_shop("data")
+        } else {
+            ImportTarget::Instance {
+                workload: name("shop/db"),
+                id,
+            }
+        };
+        assert!(
+            import(cluster, target.clone())
+                .unwrap_err()
+                .contains("has not given up")
+        );
+        let (lost, host) = (used_copy(cluster).unwrap(), cluster.agents()[0].to_owned());
+        cluster.cut_off(&host);
+        cluster.pass(30);
+        let imported = import(cluster, target).unwrap();
+        cluster.heal();
+        cluster.pass(700);
+        assert_eq!(
+            (
+                used_copy(cluster),
+                cluster.running.len(),
+                cluster.launched.len()
+            ),
+            (Some(imported), 1, 2)
+        );
+        let described = &cluster.descriptions.as_ref().unwrap()[lost.as_str()];
+        assert_eq!(described.replaced_by.as_ref().unwrap().generation, 2);
+    }
+}
+
+#[test]
+fn the_volumes_of_a_group_can_be_imported_before_its_first_deployment() {
+    let cluster = &mut Cluster::new(3);
+    let imported = ["a", "b"].map(|it| import(cluster, of_shop(it)).unwrap());
+    assert_eq!(copy(cluster, "a").agent.id, copy(cluster, "b").agent.id);
+    deploy_all(cluster, vec![consumer("db", 1, &["a", "b"])]);
+    assert_eq!(mounted(cluster), imported.into());
+}
+
+#[test]
+fn volumes_can_be_added_to_a_service_and_stay_through_a_rollback() {
+    let with = |paths: &[&str]| -> Spec {
+        let mut spec = service("db", 1, |_| {});
+        spec.task.volumes.extend(paths.iter().map(|path| Volume {
+            path: (*path).to_owned(),
+            read_only: false,
+            source: VolumeSource::Persistent { megabytes: 10 },
+        }));
+        spec
+    };
+    let cluster = &mut Cluster::new(2);
+    cluster.deploy(put("db", with(&[])));
+    cluster.deploy(put("db", with(&["a"])));
+    let first = cluster.volumes();
+    cluster.deploy(put("db", with(&["a", "b"])));
+    let both = cluster.volumes();
+    assert!(both.len() == 2 && both.contains(&first[0]) && cluster.running.len() == 1);
+    assert!(cluster.change(vec![put("db", with(&["a"]))]).is_err());
+
+    cluster.deploy(Change::Revert(name("db"), None));
+    assert_eq!(
+        cluster.running.values().map(volume_id).collect::<Vec<_>>(),
+        first
+    );
+    cluster.deploy(put("db", with(&["a", "b"])));
+    assert_eq!(cluster.volumes(), both);
+    cluster.deploy(Change::Remove(name("db")));
+    cluster.pass(10);
+    assert!(cluster.is_pristine());
+}
