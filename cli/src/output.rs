@@ -6,7 +6,7 @@ pub(crate) mod status;
 
 use std::error::Error;
 use std::fmt::Write as _;
-use std::io::{self, Write as _};
+use std::io::{self, IsTerminal as _, Write as _};
 
 use messages::json;
 use serde::Serialize;
@@ -58,6 +58,25 @@ pub(crate) fn some_of(items: &[String]) -> String {
 pub(crate) fn printable(text: &str) -> String {
     let is_unsafe = |character: char| character.is_control() && !matches!(character, '\n' | '\t');
     text.replace(is_unsafe, "\u{fffd}")
+}
+
+/// Asks the user whether to go on. Returns `None` without a terminal.
+pub(crate) fn confirm(warning: &str) -> io::Result<Option<bool>> {
+    if !io::stdin().is_terminal() {
+        return Ok(None);
+    }
+    note(&format!("{warning} Go on? [y/N]"));
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer)?;
+    Ok(Some(matches!(answer.trim(), "y" | "Y" | "yes")))
+}
+
+/// Fails unless the user agrees, at the terminal or by a flag.
+pub(crate) fn ask_user(warning: &str, has_flag: bool, flag: &str) -> Result<(), Box<dyn Error>> {
+    if has_flag || confirm(warning)?.ok_or_else(|| format!("{warning} Add {flag} to confirm."))? {
+        return Ok(());
+    }
+    Err("Nothing has changed.".into())
 }
 
 #[cfg(test)]

@@ -107,6 +107,7 @@ fn run(name: &Name, revision: &Revision) -> Option<Run> {
 impl Workloads {
     pub(crate) fn new(state: State, inherited: Inherited) -> Self {
         let config = Config {
+            name: String::new(),
             role: Role::any(),
             principal: None,
             proxy: scheduler_core::proxy::ProxyConfig::default(),

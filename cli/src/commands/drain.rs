@@ -22,6 +22,7 @@ use crate::find;
 use crate::output::hints::quote;
 use crate::output::{note, print_hint, print_text, some_of};
 use crate::scheduler::evacuate::Evacuate;
+use crate::scheduler::volumes::ServiceVolumes;
 
 /// Time without progress after which the user is told what a drain can wait for.
 const STALL_NOTE_DELAY: Duration = Duration::from_secs(15);
@@ -145,8 +146,13 @@ impl Drain {
         agent: &MissingAgent,
     ) -> Result<(), Box<dyn Error>> {
         self.evacuate.ask(&format!(
-            "{} Its tasks will count as ended, and services with volumes there start again on empty ones.",
-            describe(agent)
+            "{} Its tasks will count as ended.{}",
+            describe(agent),
+            ServiceVolumes::read(cluster)
+                .await
+                .loss_of(&[agent.id.to_string()])
+                .map(|it| format!(" {it}"))
+                .unwrap_or_default()
         ))?;
         let agent_id = agent.id.to_proto();
         let call = Call {

@@ -19,6 +19,7 @@ use super::operator::{call, send};
 use crate::agent_name::{id_of, missing};
 use crate::output::{note, print_hint, print_text};
 use crate::roster::{await_applied, describe};
+use crate::scheduler::volumes::ServiceVolumes;
 use crate::table::table;
 
 /// Lists or removes machines.
@@ -100,6 +101,7 @@ async fn remove_machine(
     );
     ids.sort();
     ids.dedup();
+    let loss = ServiceVolumes::read(cluster).await.loss_of(&ids);
     operate::<()>(Request::RemoveMachine(address)).await?;
     for value in ids {
         let mark_agent_gone = Some(MarkAgentGone {
@@ -115,8 +117,9 @@ async fn remove_machine(
         .await?;
     }
     print_hint(&format!(
-        "Removed {address}. To return, it needs `mesos join` with a new token, or with that of a scaling group. {}\n",
-        await_applied().await
+        "Removed {address}. To return, it needs `mesos join` with a new token, or with that of a scaling group. {}\n{}",
+        await_applied().await,
+        loss.map(|it| it + "\n").unwrap_or_default()
     ))
 }
 

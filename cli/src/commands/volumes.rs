@@ -1,12 +1,18 @@
 //! `mesos volumes`.
 
 mod archives;
+mod bundle;
 mod change;
 mod copying;
 mod create;
+mod groups;
 mod list;
 mod moving;
 mod name;
+mod new_copies;
+mod pause;
+mod source;
+mod steps;
 
 use std::error::Error;
 
@@ -58,11 +64,13 @@ enum Change {
     },
     /// Writes the data of a volume that no task uses to a tar archive, with its owners, modes and links.
     ///
-    /// The name of a service or job that has only one volume can stand for its ID.
+    /// The name of a service or job that has only one volume can stand for its ID. For a group, or a service with several
+    /// volumes, it stops the services, writes all volumes to a folder, and starts the services again.
     Export(Export),
-    /// Fills a volume that no task uses from an archive that `export` has written.
+    /// Fills a volume that no task uses from a tar archive or a folder. Creates the volume if it is new or lost.
     ///
-    /// The name of a service or job that has only one volume can stand for its ID.
+    /// The name of a service or job that has only one volume can stand for its ID. With the folder of a group's export, it
+    /// stops the services, fills all volumes, and starts the services again.
     Import(Import),
     /// Takes an instance and its volumes to another agent. It stops while the data is copied, and the old copy stays.
     ///
@@ -108,7 +116,7 @@ impl Volumes {
                     None => {
                         let copies = of_services
                             .iter()
-                            .filter(|it| it.consumers.is_some() && it.service == name.id);
+                            .filter(|it| it.instance_name() == name.id);
                         let copies: Vec<_> = copies
                             .map(|it| format!("{} ({}, on {})", it.id, it.state, it.host))
                             .collect();

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::error::Error;
-use std::io::{self, IsTerminal as _};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -18,7 +17,7 @@ use tokio::time::{Instant, sleep};
 use super::{Scheduler, SchedulerError, id};
 use crate::agent_name::id_of;
 use crate::find::is_active;
-use crate::output::{note, print_text, some_of};
+use crate::output::{ask_user, confirm, note, print_text, some_of};
 
 /// Interval of the requests. Each makes a scheduler avoid the agent for another minute.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -49,12 +48,7 @@ pub(crate) struct Evacuated<'a> {
 impl Evacuate {
     /// Fails unless the user confirms, at the terminal or by `--yes`.
     pub(crate) fn ask(&self, warning: &str) -> Result<(), Box<dyn Error>> {
-        if self.yes
-            || confirm(warning)?.ok_or_else(|| format!("{warning} Add --yes to confirm."))?
-        {
-            return Ok(());
-        }
-        Err("Nothing has changed.".into())
+        ask_user(warning, self.yes, "--yes")
     }
 
     /// Waits until all schedulers have replaced their instances on the agents with these IDs, and the
@@ -73,7 +67,7 @@ impl Evacuate {
                  `mesos volumes move NAME HOST` takes a service and its data elsewhere first."
             );
             if is_final {
-                warning += " Once the agent is gone, new instances start on empty volumes.";
+                warning += " Once the agent is gone, they wait for `mesos volumes import` or `mesos abandon`.";
             }
             if !confirm(&warning)?.ok_or_else(|| format!("{warning} Add --yes to confirm."))? {
                 return Err("Nothing was stopped.".into());
@@ -290,15 +284,4 @@ fn describe(tasks: &Evacuation, errors: &[String]) -> String {
         lines.push(format!("Waiting for the runs of: {}", some_of(&tasks.runs)));
     }
     lines.iter().flat_map(|line| [line, "\n"]).collect()
-}
-
-/// Asks the user whether to go on. Returns `None` without a terminal.
-fn confirm(warning: &str) -> io::Result<Option<bool>> {
-    if !io::stdin().is_terminal() {
-        return Ok(None);
-    }
-    note(&format!("{warning} Go on? [y/N]"));
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer)?;
-    Ok(Some(matches!(answer.trim(), "y" | "Y" | "yes")))
 }

@@ -16,6 +16,7 @@ use scheduler_formats::status::VolumeStatus;
 use super::Scheduler;
 use crate::agent_name::id_of;
 use crate::ask_agents::{address_of, login_for_agents, master_flags, within};
+use crate::output::some_of;
 
 /// Maximum time for asking agents for their folders.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -55,12 +56,34 @@ impl<'a> ServiceVolumes<'a> {
             .find(|it| it.copy.as_ref().is_some_and(|it| it.as_str() == id))
     }
 
-    /// Returns the volume with this ID, or one of the only instance or the only copy with this name.
+    /// Returns the copy with this ID, or one of the instance or group's volume with this name if that has no other copies.
     pub(crate) fn named(&self, text: &str) -> Option<&VolumeStatus> {
         let mut own = self.iter().filter(|it| it.instance_name() == text);
-        let first = own.next();
+        let first = own.next().filter(|it| !self.has_other_copies(it));
         self.get(text)
             .or(first.filter(|first| own.all(|it| it.instance == first.instance)))
+    }
+
+    /// Returns whether the volume of a copy has further ones.
+    pub(crate) fn has_other_copies(&self, copy: &VolumeStatus) -> bool {
+        let is_same = |it: &VolumeStatus| {
+            (&it.service, &it.instance, &it.path) == (&copy.service, &copy.instance, &copy.path)
+        };
+        self.iter().any(|it| it.id != copy.id && is_same(it))
+    }
+
+    /// Describes what happens to the volumes on these agents if they leave for good. Returns `None` if they have none.
+    pub(crate) fn loss_of(&self, agents: &[String]) -> Option<String> {
+        let there = self
+            .iter()
+            .filter(|it| it.is_in_force() && agents.iter().any(|id| id == it.agent_id.as_str()));
+        let names: Vec<_> = there.map(VolumeStatus::title).collect();
+        names.first()?;
+        Some(format!(
+            "It has the only current copy of {}. The services wait until the machine joins again, or until \
+             `mesos volumes import VOLUME FILE` or `mesos abandon NAME`.",
+            some_of(&names)
+        ))
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &VolumeStatus> {

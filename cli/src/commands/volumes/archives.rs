@@ -2,34 +2,37 @@
 
 use std::error::Error;
 use std::fs::{self, File};
-use std::io::{self, IsTerminal as _, Read, Write};
+use std::io::{self, IsTerminal as _, Write as _};
 use std::os::fd::AsFd as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
-use std::thread;
 
-use bytes::Bytes;
 use clap::Args;
-use client::agent_client::AgentError;
 use client::cluster::Cluster;
-use http::StatusCode;
-use tokio::sync::mpsc;
-use transfers::{MAX_RECORD_BYTES, Usage};
+use model::{AgentId, Scalar};
+use scheduler_core::Name;
+use scheduler_core::request::{self, ImportTarget};
+use scheduler_formats::status::{Status, VolumeStatus};
+use transfers::Usage;
 
-use super::copying::{self, MAX_WAITING, Progress, report_special_files, size};
-use super::name::{FoundVolume, VolumeName, select};
+use super::bundle::Bundle;
+use super::copying::{Progress, report_special_files, size};
+use super::groups::Scope;
+use super::name::{FoundVolume, VolumeName, is_within_reach, select};
+use super::new_copies::{self, Sources};
+use super::parse_size;
+use super::source::{STANDARD_STREAM, Source};
+use crate::agent_name::{find_agent, id_of};
 use crate::output::hints::quote;
-use crate::output::{print_text, some_of};
+use crate::output::{note, print_text, some_of};
+use crate::scheduler::Scheduler;
 use crate::scheduler::volumes::ServiceVolumes;
-
-/// The file name that stands for standard input or output.
-const STANDARD_STREAM: &str = "-";
 
 #[derive(Debug, Args)]
 pub(super) struct Export {
     #[command(flatten)]
     name: VolumeName,
-    /// The new archive, or `-` for standard output.
+    /// The new archive, or `-` for standard output. For a group, the new folder.
     file: PathBuf,
 }
 
@@ -37,11 +40,14 @@ pub(super) struct Export {
 pub(super) struct Import {
     #[command(flatten)]
     name: VolumeName,
-    /// The archive, or `-` for standard input.
+    /// A tar archive, a folder, or `-` for standard input.
     file: PathBuf,
     /// Deletes the volume's present data, once the whole archive has arrived and is verified.
     #[arg(long)]
     replace: bool,
+    /// The size of a new volume of a group, such as 10GB. Defaults to that in its definitions, or else to none.
+    #[arg(long, value_parser = parse_size)]
+    size: Option<Scalar>,
 }
 
 impl Export {
@@ -55,45 +61,65 @@ impl Export {
         if !is_stream && self.file.symlink_metadata().is_ok() {
             return Err(format!("'{file}' exists. Remove it, or choose another name.").into());
         }
-        let (volume, usage) = find_stopped(&self.name, cluster).await?;
-        report_special_files(usage.contents);
-        let failed = |error| format!("Can't export {}: {error}", volume.title);
+        let (of_services, text) = (ServiceVolumes::read(cluster).await, &self.name.id);
+        let selected = select(of_services.iter(), text)?;
+        let is_group = || {
+            of_services
+                .iter()
+                .any(|it| it.service.starts_with(&format!("{text}/")))
+        };
+        if selected.len() > 1 || (selected.is_empty() && is_group()) {
+            let scheduler = &Scheduler::new(cluster);
+            let scope = Scope::find(scheduler, text).await?;
+            if is_stream || !scope.has_volumes() {
+                return Err(several(text, &selected).into());
+            }
+            return scope.export(&self.file).await;
+        }
+        let (volume, usage) =
+            find_stopped(&self.name, &of_services, selected.first().copied(), cluster).await?;
         if is_stream {
             let mut output = File::from(io::stdout().as_fd().try_clone_to_owned()?);
-            return Ok(download(&volume, usage, &mut output)
-                .await
-                .map_err(failed)?);
+            return download(&volume, usage, &mut output).await;
         }
-        self.save(&volume, usage).await.map_err(failed)?;
-        print_text(&format!("Exported {} to '{file}'.\n", volume.title))
-    }
-
-    /// Writes the archive under another name, so that its own is only ever that of a whole one.
-    async fn save(&self, volume: &FoundVolume, usage: Usage) -> Result<(), Box<dyn Error>> {
-        let partial = self
-            .file
-            .with_added_extension(format!("{}.partial", std::process::id()));
-        let created = File::options()
-            .write(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(&partial);
-        let mut output =
-            created.map_err(|error| format!("can't create '{}': {error}", self.file.display()))?;
-        let saving = async {
-            download(volume, usage, &mut output).await?;
-            output.sync_all()?;
-            Ok(fs::rename(&partial, &self.file)?)
-        };
+        // The archive is written under another name, so that its own is only ever that of a whole one.
+        let partial = partial_path(&self.file);
         let result = tokio::select! {
-            result = saving => result,
-            () = daemon::interrupted() => Err("interrupted".into()),
+            result = save(&volume, usage, &partial) => result.and_then(|()| Ok(fs::rename(&partial, &self.file)?)),
+            () = daemon::interrupted() => Err(format!("Can't export {}: interrupted", volume.title).into()),
         };
         if result.is_err() {
             let _ = fs::remove_file(&partial);
         }
-        result
+        result?;
+        print_text(&format!("Exported {} to '{file}'.\n", volume.title))
     }
+}
+
+pub(super) fn partial_path(path: &Path) -> PathBuf {
+    path.with_added_extension(format!("{}.partial", std::process::id()))
+}
+
+/// Writes a volume's archive to a new file.
+pub(super) async fn save(
+    volume: &FoundVolume,
+    usage: Usage,
+    path: &Path,
+) -> Result<(), Box<dyn Error>> {
+    let created = File::options()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(path);
+    let mut output = created.map_err(|error| {
+        format!(
+            "Can't export {}: can't create '{}': {error}",
+            volume.title,
+            path.display()
+        )
+    })?;
+    download(volume, usage, &mut output).await?;
+    Ok(output.sync_all()?)
 }
 
 async fn download(
@@ -101,135 +127,217 @@ async fn download(
     usage: Usage,
     output: &mut File,
 ) -> Result<(), Box<dyn Error>> {
-    let mut export = volume.client.export().await?;
-    let progress = Progress::new(Some(usage.contents.archive_bytes));
-    while let Some(piece) = export.next().await? {
-        output.write_all(&piece)?;
-        progress.add(&piece);
-    }
-    progress.finish();
-    Ok(())
+    report_special_files(usage.contents);
+    let copying = async {
+        let mut export = volume.client.export().await?;
+        let progress = Progress::new(Some(usage.contents.archive_bytes));
+        while let Some(piece) = export.next().await? {
+            output.write_all(&piece)?;
+            progress.add(&piece);
+        }
+        progress.finish();
+        Ok::<_, Box<dyn Error>>(())
+    };
+    Ok((copying.await).map_err(|error| format!("Can't export {}: {error}", volume.title))?)
 }
 
 impl Import {
     pub(super) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
-        let file = self.file.display();
-        let input = if self.file != Path::new(STANDARD_STREAM) {
-            File::open(&self.file).map_err(|error| format!("Can't read '{file}': {error}"))?
-        } else if io::stdin().is_terminal() {
-            return Err(
-                "An archive is not read from a terminal. Name a file, or use a pipe.".into(),
+        let (scheduler, text) = (&Scheduler::new(cluster), &self.name.id);
+        if Bundle::is_in(&self.file) {
+            self.refuse_size()?;
+            let scope = Scope::find(scheduler, text).await?;
+            return scope
+                .import(&self.file, self.replace, self.agent(cluster).await?)
+                .await;
+        }
+        let source = Source::open(&self.file)?;
+        let of_services = ServiceVolumes::read(cluster).await;
+        let own = match select(of_services.iter(), text)?[..] {
+            [] => None,
+            [own] => Some(own),
+            ref all => return Err(several(text, all).into()),
+        };
+        let target = match own {
+            Some(own) if own.is_former && own.id.as_str() == text => None,
+            Some(own) if is_within_reach(cluster, own).await? => None,
+            Some(own) => Some(target_of(own)?),
+            None if text.contains('/') || self.name.find(cluster).await.is_err() => {
+                new_target(scheduler, &of_services, text).await?
+            }
+            None => None,
+        };
+        if let Some(target) = target {
+            return self.create(scheduler, target, source).await;
+        }
+        self.refuse_size()?;
+        let (volume, usage) = find_stopped(&self.name, &of_services, own, cluster).await?;
+        refuse_data(&volume.title, usage, self.replace)?;
+        source.import(&volume, usage, self.replace).await?;
+        print_text(&format!(
+            "Imported '{}' into {}.\n",
+            self.file.display(),
+            volume.title
+        ))
+    }
+
+    async fn create(
+        &self,
+        scheduler: &Scheduler<'_>,
+        target: ImportTarget,
+        source: Source,
+    ) -> Result<(), Box<dyn Error>> {
+        let megabytes = self.size.map(|it| it.to_f64().ceil() as u64);
+        let import = request::Import {
+            target,
+            to: self.agent(scheduler.cluster).await?,
+            megabytes,
+        };
+        let copy = new_copies::import(scheduler, &import, Sources::One(source)).await?;
+        if megabytes.is_some_and(|it| Some(it) != copy.megabytes) {
+            note(
+                "--size had no effect: the volume has the size of its definition or its former copy.",
             );
-        } else {
-            File::from(io::stdin().as_fd().try_clone_to_owned()?)
-        };
-        let (volume, usage) = find_stopped(&self.name, cluster).await?;
-        let title = &volume.title;
-        if usage.has_data && !self.replace {
-            return Err(format!(
-                "This would delete the {} in {title} for good. Add --replace to confirm.",
-                size(usage.contents.bytes)
-            )
-            .into());
         }
-        let length = Some(input.metadata()?)
-            .filter(|it| it.is_file())
-            .map(|it| it.len());
-        let (mut pieces, progress) = (read_in_background(input), Progress::new(length));
-        let next = async || Ok(pieces.recv().await.transpose()?);
-        let Err(error) = copying::import(&volume.client, self.replace, &progress, next).await
-        else {
-            drop(progress);
-            return print_text(&format!("Imported '{file}' into {title}.\n"));
-        };
-        let mut message = format!("Can't import '{file}' into {title}: {error}.");
-        if let Some(AgentError::Refused { status, .. }) = error.downcast_ref()
-            && [StatusCode::CONFLICT, StatusCode::UNPROCESSABLE_ENTITY].contains(status)
-        {
-            message += " Nothing has changed.";
+        if copy.consumers.as_ref().is_some_and(Vec::is_empty) {
+            note(&format!("No service or job names {} yet.", copy.service));
         }
-        if length.is_some_and(|it| it > usage.room_bytes) {
-            let (room, whole) = (size(usage.room_bytes), size(usage.size_bytes));
-            message += &if usage.size_bytes == u64::MAX {
-                format!(" The volume's disk has room for {room}.")
-            } else {
-                format!(" The volume's size is {whole}, and its disk has room for {room} of that.")
-            };
-        }
-        Err(message.into())
+        print_text(&format!(
+            "Imported '{}' into {}, on {}.\n",
+            self.file.display(),
+            copy.title(),
+            copy.host
+        ))
+    }
+
+    /// Returns the agent that the user wants for new copies.
+    async fn agent(&self, cluster: &Cluster) -> Result<Option<AgentId>, Box<dyn Error>> {
+        Ok(match &self.name.host {
+            Some(host) => Some(id_of(&find_agent(cluster, host).await?).into()),
+            None => None,
+        })
+    }
+
+    fn refuse_size(&self) -> Result<(), &str> {
+        self.size.map_or(Ok(()), |_| {
+            Err("--size is only for a single volume that doesn't exist yet.")
+        })
     }
 }
 
-/// Reads a file or a pipe on another thread, no faster than its pieces are taken.
-fn read_in_background(mut input: File) -> mpsc::Receiver<io::Result<Bytes>> {
-    let (sender, pieces) = mpsc::channel(MAX_WAITING);
-    thread::spawn(move || {
-        loop {
-            let mut piece = Vec::with_capacity(MAX_RECORD_BYTES);
-            let read = Read::take(&mut input, MAX_RECORD_BYTES as u64).read_to_end(&mut piece);
-            if matches!(read, Ok(0)) || sender.blocking_send(read.map(|_| piece.into())).is_err() {
-                return;
-            }
-        }
-    });
-    pieces
+/// Fails if an import would delete data without the user's consent.
+pub(super) fn refuse_data(title: &str, usage: Usage, may_replace: bool) -> Result<(), String> {
+    if usage.has_data && !may_replace {
+        let amount = size(usage.contents.bytes);
+        return Err(format!(
+            "This would delete the {amount} in {title} for good. Add --replace to confirm."
+        ));
+    }
+    Ok(())
 }
 
-/// Finds and measures a volume. Fails if a task uses it, or is about to.
+/// Names a group's volume by a text such as `shop/html`.
+pub(super) fn group_target(text: &str) -> Option<ImportTarget> {
+    let (group, name) = text.rsplit_once('/')?;
+    Some(ImportTarget::Group {
+        group: group.parse().ok()?,
+        name: name.to_owned(),
+    })
+}
+
+fn target_of(copy: &VolumeStatus) -> Result<ImportTarget, Box<dyn Error>> {
+    Ok(
+        match group_target(&copy.service).filter(|_| copy.consumers.is_some()) {
+            Some(target) => target,
+            None => ImportTarget::Instance {
+                workload: copy.service.parse::<Name>()?,
+                id: Some(copy.instance.clone()),
+            },
+        },
+    )
+}
+
+/// Returns the volume that a name stands for which has no current copy. `None` if the name can't be one.
+async fn new_target(
+    scheduler: &Scheduler<'_>,
+    known: &ServiceVolumes<'_>,
+    text: &str,
+) -> Result<Option<ImportTarget>, Box<dyn Error>> {
+    if let Some(former) = known.iter().find(|it| it.instance_name() == text) {
+        return target_of(former).map(Some);
+    }
+    let Ok(all) = scheduler.get::<Vec<Status>>("workloads").await else {
+        return Ok(None);
+    };
+    let prefix = format!("{text}/");
+    let Some(workload) = all.iter().find(|it| it.name == text) else {
+        if all.iter().any(|it| it.name.starts_with(&prefix)) {
+            return Err(format!("{text} is a group. Name one of its volumes, or a folder that its export has written.").into());
+        }
+        return Ok(group_target(text));
+    };
+    match (workload.has_only_group_volumes, &workload.group_volumes[..]) {
+        _ if !workload.has_volumes => Err(format!(
+            "{text} has no volume. First deploy it with one, and with `instances: 0`."
+        )
+        .into()),
+        (false, _) => Ok(Some(ImportTarget::Instance {
+            workload: text.parse()?,
+            id: None,
+        })),
+        (true, [only]) => Ok(group_target(only)),
+        (true, all) => {
+            Err(format!("{text} has several volumes. Name one of: {}", some_of(all)).into())
+        }
+    }
+}
+
+fn several(text: &str, volumes: &[&VolumeStatus]) -> String {
+    let name = |it: &&VolumeStatus| match it.consumers {
+        Some(_) => it.service.clone(),
+        None => format!("{} ({})", it.id, it.path),
+    };
+    match &volumes.iter().map(name).collect::<Vec<_>>()[..] {
+        [] => format!("{text} is a group. Its export is a folder of the volumes that are in use."),
+        names => format!(
+            "{text} has several volumes. Name one of: {}",
+            some_of(names)
+        ),
+    }
+}
+
+/// Finds and measures a volume. Fails if a task uses it, or is about to. `own` is its entry at a scheduler.
 async fn find_stopped(
     name: &VolumeName,
+    of_services: &ServiceVolumes<'_>,
+    own: Option<&VolumeStatus>,
     cluster: &Cluster,
 ) -> Result<(FoundVolume, Usage), Box<dyn Error>> {
-    let (of_services, text) = (ServiceVolumes::read(cluster).await, &name.id);
-    let volume = match select(of_services.iter(), text)?[..] {
-        [] if of_services.copied_to(text).is_some() => {
+    let volume = match own {
+        None if of_services.copied_to(&name.id).is_some() => {
             return Err("A move is filling this volume.".into());
         }
-        [] => name.find_idle(cluster).await?,
-        [own] if own.is_in_use => {
+        None => name.find_idle(cluster).await?,
+        Some(own) if own.is_outdated && own.id.as_str() != name.id => {
+            return Err(format!(
+                "The newest copy of {} is missing. The ID {} names the older one.",
+                name.id, own.id
+            )
+            .into());
+        }
+        Some(own) if own.is_in_use && !own.is_outdated => {
             let service = quote(own.user.as_ref().unwrap_or(&own.service));
             return Err(format!(
                 "{service} uses this volume. `mesos scale {service} 0` stops a service, and a job must have no run."
             )
             .into());
         }
-        [own] => {
+        Some(own) => {
             VolumeName::unique(own.id.as_str())
                 .find_idle(cluster)
                 .await?
         }
-        ref several => {
-            let ids: Vec<_> = several
-                .iter()
-                .map(|it| match it.consumers {
-                    Some(_) => it.service.clone(),
-                    None => format!("{} ({})", it.id, it.path),
-                })
-                .collect();
-            return Err(
-                format!("{text} has several volumes. Name one of: {}", some_of(&ids)).into(),
-            );
-        }
     };
     let usage = volume.measure().await?;
     Ok((volume, usage))
-}
-
-impl FoundVolume {
-    /// Asks the agent about the volume's data.
-    pub(super) async fn measure(&self) -> Result<Usage, String> {
-        self.client.usage().await.map_err(|error| {
-            let advice = match &error {
-                AgentError::Refused { status, .. } if *status == StatusCode::NOT_FOUND => {
-                    " An agent of an earlier release can't copy volumes: upgrade it."
-                }
-                _ => "",
-            };
-            format!(
-                "Can't read {}: {}.{advice}",
-                self.title,
-                error.to_string().trim_end_matches('.')
-            )
-        })
-    }
 }

@@ -113,7 +113,10 @@ pub(super) async fn destroy_by_scheduler(
     typed: &str,
     is_confirmed: bool,
 ) -> Result<(), Box<dyn Error>> {
-    let is_sibling = |it: &&VolumeStatus| it.instance == volume.instance;
+    let is_sibling = |it: &&VolumeStatus| {
+        (&it.instance, &it.agent_id, &it.state)
+            == (&volume.instance, &volume.agent_id, &volume.state)
+    };
     let paths = Vec::from_iter(all.iter().filter(is_sibling).map(|it| it.path.clone()));
     let (paths, service, host) = (some_of(&paths), &volume.service, &volume.host);
     let title = match volume.consumers {
@@ -121,6 +124,9 @@ pub(super) async fn destroy_by_scheduler(
         Some(_) => format!("the volume {service} on {host}"),
         None => format!("'{paths}' of {service} on {host}"),
     };
+    if volume.is_newest && all.has_other_copies(volume) {
+        note("This is the newest copy. The others have older data.");
+    }
     if !is_confirmed {
         let kind = match typed == volume.id.as_str() {
             true => "its ID",

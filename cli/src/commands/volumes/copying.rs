@@ -137,6 +137,7 @@ fn report_losses(lost: Losses) {
             "Files that now belong to the agent's user, since that is not root",
         ),
         (lost.attributes, "Extended attributes that were not set"),
+        (lost.devices, "Devices that are left out"),
     ] {
         if count > 0 {
             note(&format!("{text}: {count}"));

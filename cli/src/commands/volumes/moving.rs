@@ -11,31 +11,22 @@ use client::agent_client::AgentError;
 use client::cluster::Cluster;
 use http::{Method, StatusCode};
 use runtime_core::percent;
-use scheduler_client::SchedulerError;
-use scheduler_core::state::MoveStage;
-use scheduler_core::{MoveId, VolumeId};
+use scheduler_core::VolumeId;
 use scheduler_formats::status::{MoveStatus, VolumeStatus};
 use tokio::time::{Instant, sleep};
 use transfers::Contents;
 
 use super::copying::{self, Progress, report_special_files, size};
-use super::name::{FoundVolume, VolumeName, select};
+use super::name::{FoundVolume, RELEASE_TIMEOUT, VolumeName, select};
+use super::steps::{ROOM_TIMEOUT, Steps, find_incoming, retry};
 use crate::agent_name::{find_agent, id_of};
 use crate::commands::operator::POLL_INTERVAL;
 use crate::output::hints::quote;
 use crate::output::{note, print_hint, some_of};
 use crate::scheduler::Scheduler;
 
-/// Time for the destination to make an offer with room, and then again to create the volumes.
-const ROOM_TIMEOUT: Duration = Duration::from_secs(30);
-/// Time for the source's agent to release a volume whose task has ended.
-const RELEASE_TIMEOUT: Duration = Duration::from_secs(15);
-/// Time for which a request to the scheduler is repeated.
-const FAILOVER_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time after which the user is told that the instance has not stopped.
 const STOP_NOTE_DELAY: Duration = Duration::from_secs(15);
-/// Time between two renewals of a move's lease, which holds for a minute.
-const RENEWAL_INTERVAL: Duration = Duration::from_secs(15);
 
 #[derive(Debug, Args)]
 pub(super) struct Move {
@@ -51,10 +42,7 @@ pub(super) struct Move {
 
 /// A move that the scheduler has begun.
 struct Mover<'a> {
-    scheduler: &'a Scheduler<'a>,
-    /// The path of the move in the scheduler's API.
-    path: &'a str,
-    id: &'a MoveId,
+    steps: Steps<'a>,
     /// The name of the instance.
     instance: &'a str,
     host: &'a str,
@@ -85,6 +73,12 @@ impl Move {
             &volume.instance_name(),
             &format!("volumes/{}/move", volume.id),
         );
+        if volume.is_outdated {
+            return Err(format!(
+                "The newest copy of {instance} is missing. `mesos status` says what to do."
+            )
+            .into());
+        }
         let Some(host) = &self.host else {
             return cancel(scheduler, path, volume).await;
         };
@@ -106,20 +100,17 @@ impl Move {
         let target = format!("{path}?to={}", percent::encode(id_of(&agent)));
         let begun: MoveStatus = scheduler.call(Method::POST, &target, Bytes::new()).await?;
         let mover = Mover {
-            scheduler,
-            path,
-            id: &begun.id,
+            steps: Steps {
+                scheduler,
+                path: path.clone(),
+                id: begun.id,
+            },
             instance,
             host,
             volumes: &all,
             moving: OnceCell::new(),
         };
-        let result = tokio::select! {
-            result = mover.run() => result,
-            error = mover.keep_lease() => Err(error.into()),
-            () = daemon::interrupted() => Err("interrupted".into()),
-        };
-        if let Err(error) = result {
+        if let Err(error) = mover.steps.run(mover.run()).await {
             mover.give_up(volume, &*error).await?;
         }
         let source = &volume.host;
@@ -174,13 +165,13 @@ impl Mover<'_> {
             [] => note(&format!("Stopping {instance}")),
             consumers => note(&format!("Stopping {}", some_of(consumers))),
         }
-        self.step(Method::POST, "/stop").await?;
+        self.steps.step(Method::POST, "/stop").await?;
         self.wait_for_stop().await?;
         for pair in &pairs {
             note(&format!("Copying {} to {host}", pair.from.title));
             pair.copy().await?;
         }
-        self.step(Method::POST, "/finish").await?;
+        self.steps.step(Method::POST, "/finish").await?;
         Ok(())
     }
 
@@ -204,19 +195,14 @@ impl Mover<'_> {
     }
 
     async fn wait_for_room(&self) -> Result<MoveStatus, Box<dyn Error>> {
-        let deadline = Instant::now() + ROOM_TIMEOUT;
-        while Instant::now() < deadline {
-            match self.status().await? {
-                status if status.copies.is_empty() => sleep(POLL_INTERVAL).await,
-                status => return Ok(status),
-            }
-        }
-        Err(format!(
-            "{} has offered no room for {} seconds. Until the move is over, a quota must hold the instance twice",
-            self.host,
-            ROOM_TIMEOUT.as_secs()
-        )
-        .into())
+        let late = || {
+            format!(
+                "{} has offered no room for {} seconds. Until the move is over, a quota must hold the instance twice",
+                self.host,
+                ROOM_TIMEOUT.as_secs()
+            )
+        };
+        Ok(self.steps.wait_for_room().await?.ok_or_else(late)?)
     }
 
     /// Checks that both agents take part, and that the data fits.
@@ -226,15 +212,10 @@ impl Mover<'_> {
         to: &VolumeId,
         taken_bytes: u64,
     ) -> Result<Pair, Box<dyn Error>> {
-        let cluster = self.scheduler.cluster;
+        let cluster = self.steps.scheduler.cluster;
         let from = VolumeName::unique(from.as_str()).find(cluster).await?;
         let contents = from.measure().await?.contents;
-        let find_new = async || {
-            let new = VolumeName::unique(to.as_str()).find(cluster).await?;
-            Ok::<_, Box<dyn Error>>((new.measure().await?, new))
-        };
-        // The scheduler stores the new volume before the master and the agent hear of it.
-        let (usage, to) = retry(ROOM_TIMEOUT, find_new, |_| true).await?;
+        let (to, usage) = find_incoming(cluster, to).await?;
         let needed = size(contents.bytes);
         if contents.bytes > usage.size_bytes {
             return Err(format!(
@@ -263,7 +244,7 @@ impl Mover<'_> {
 
     async fn wait_for_stop(&self) -> Result<(), Box<dyn Error>> {
         let mut note_due = Some(Instant::now() + STOP_NOTE_DELAY);
-        while !self.status().await?.is_stopped {
+        while !self.steps.status().await?.is_stopped {
             if note_due.take_if(|it| *it < Instant::now()).is_some() {
                 note(
                     "Still waiting. A task gets its grace period, and a run without `resume` may finish. Ctrl-C calls the move off.",
@@ -274,44 +255,21 @@ impl Mover<'_> {
         Ok(())
     }
 
-    /// Returns the move's status, unless it has ended.
-    async fn status(&self) -> Result<MoveStatus, Box<dyn Error>> {
-        let status = self.call(Method::GET, self.path).await?;
-        let status = status.filter(|it| it.id == *self.id);
-        let status = status.ok_or("the move was cancelled, or begun again")?;
-        match status.stage {
-            MoveStage::Preparing | MoveStage::Copying => Ok(status),
-            MoveStage::Refused(reason) => Err(reason.into()),
-            MoveStage::Interrupted => {
-                Err("the scheduler has not heard of the move for too long".into())
-            }
-        }
-    }
-
-    /// Renews the move's lease. Returns only if the scheduler has ended the move.
-    async fn keep_lease(&self) -> SchedulerError {
-        loop {
-            sleep(RENEWAL_INTERVAL).await;
-            if let Err(
-                ended @ SchedulerError::Refused {
-                    status: 404 | 409, ..
-                },
-            ) = self.step(Method::POST, "/renew").await
-            {
-                return ended;
-            }
-        }
-    }
-
     /// Calls the move off after an error. Succeeds if the move was finished, and only the response was lost.
     async fn give_up(&self, volume: &VolumeStatus, error: &dyn Error) -> Result<(), String> {
         let (instance, cause) = (self.instance, error.to_string());
         let outcome = async {
-            self.step(Method::DELETE, "").await?;
-            self.scheduler.get::<Vec<VolumeStatus>>("volumes").await
+            self.steps.step(Method::DELETE, "").await?;
+            self.steps
+                .scheduler
+                .get::<Vec<VolumeStatus>>("volumes")
+                .await
         };
         let is_moved = |it: &VolumeStatus| {
-            it.instance == volume.instance && it.host == self.host && it.agent_id != volume.agent_id
+            it.title() == volume.title()
+                && it.is_in_force()
+                && it.host == self.host
+                && it.agent_id != volume.agent_id
         };
         let consequence = match outcome.await {
             Ok(all) if all.iter().any(is_moved) => return Ok(()),
@@ -326,26 +284,6 @@ impl Mover<'_> {
             self.host,
             cause.trim_end_matches('.')
         ))
-    }
-
-    async fn step(&self, method: Method, step: &str) -> Result<Option<MoveStatus>, SchedulerError> {
-        let target = format!("{}{step}?id={}", self.path, self.id);
-        self.call(method, &target).await
-    }
-
-    /// Makes a request, and repeats it while the scheduler or the master fails over. No step has a second effect.
-    async fn call(
-        &self,
-        method: Method,
-        target: &str,
-    ) -> Result<Option<MoveStatus>, SchedulerError> {
-        let attempt = async || {
-            self.scheduler
-                .call(method.clone(), target, Bytes::new())
-                .await
-        };
-        let may_pass = |it: &_| !matches!(it, SchedulerError::Refused { status: ..500, .. });
-        retry(FAILOVER_TIMEOUT, attempt, may_pass).await
     }
 }
 
@@ -365,22 +303,5 @@ impl Pair {
             Ok(export.next().await?)
         })
         .await
-    }
-}
-
-/// Repeats an attempt while its error may pass.
-async fn retry<T, E>(
-    limit: Duration,
-    attempt: impl AsyncFn() -> Result<T, E>,
-    may_pass: impl Fn(&E) -> bool,
-) -> Result<T, E> {
-    let deadline = Instant::now() + limit;
-    loop {
-        match attempt().await {
-            Err(error) if may_pass(&error) && Instant::now() < deadline => {
-                sleep(POLL_INTERVAL).await
-            }
-            result => return result,
-        }
     }
 }

@@ -1,27 +1,35 @@
 //! Finds the volume that a user names.
 
 use std::error::Error;
+use std::time::Duration;
 
 use clap::Args;
+use client::agent_client::AgentError;
 use client::cluster::Cluster;
 use client::volume_client::VolumeClient;
+use http::StatusCode;
 use model::{Resource, Role};
 use scheduler_formats::status::VolumeStatus;
+use transfers::Usage;
 
 use super::role_of;
+use super::steps::retry;
 use crate::agent_name::names;
 use crate::ask_agents::address_of;
 use crate::commands::inventory::Inventory;
 use crate::output::some_of;
+
+/// Time for an agent to release a volume whose task has ended.
+pub(super) const RELEASE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The arguments that identify a volume.
 #[derive(Debug, Args)]
 pub(super) struct VolumeName {
     /// The volume's whole ID, its name with its group, or the whole name of the instance that has it.
     pub(super) id: String,
-    /// Its agent, if several volumes have this ID.
+    /// Its agent, if several volumes have this ID, or if an import creates it.
     #[arg(long)]
-    host: Option<String>,
+    pub(super) host: Option<String>,
     /// Its role, if several volumes have this ID.
     #[arg(long)]
     role: Option<Role>,
@@ -100,6 +108,53 @@ impl VolumeName {
     }
 }
 
+impl FoundVolume {
+    /// Asks the agent about the volume's data.
+    pub(super) async fn measure(&self) -> Result<Usage, String> {
+        self.client.usage().await.map_err(|error| {
+            let advice = match &error {
+                AgentError::Refused { status, .. } if *status == StatusCode::NOT_FOUND => {
+                    " An agent of an earlier release can't copy volumes: upgrade it."
+                }
+                _ => "",
+            };
+            format!(
+                "Can't read {}: {}.{advice}",
+                self.title,
+                error.to_string().trim_end_matches('.')
+            )
+        })
+    }
+}
+
+/// Returns whether a scheduler's copy has the latest data, and the master lists it.
+pub(super) async fn is_within_reach(
+    cluster: &Cluster,
+    copy: &VolumeStatus,
+) -> Result<bool, Box<dyn Error>> {
+    let agents = cluster.agents().await?.agents;
+    let resources = agents.iter().flat_map(|it| &it.total_resources);
+    let mut ids = resources.filter_map(|it| Some(&it.disk.as_ref()?.persistence.as_ref()?.id));
+    Ok(!copy.is_outdated && ids.any(|id| id == copy.id.as_str()))
+}
+
+/// Finds and measures a copy whose tasks have just been stopped.
+pub(super) async fn find_released(
+    cluster: &Cluster,
+    copy: &VolumeStatus,
+) -> Result<(FoundVolume, Usage), Box<dyn Error>> {
+    let find = async || {
+        let found = VolumeName::unique(copy.id.as_str())
+            .find_idle(cluster)
+            .await?;
+        match found.measure().await? {
+            usage if usage.is_in_use => Err(format!("A task uses {}.", found.title).into()),
+            usage => Ok((found, usage)),
+        }
+    };
+    retry(RELEASE_TIMEOUT, find, |_| true).await
+}
+
 /// Returns the volume with this ID, or the group's volume with this name, or those of the instance with this name, or
 /// those of the only instance of the service or job with this name, or else those that it shares. Returns none if nothing
 /// has the name.
@@ -110,7 +165,7 @@ pub(super) fn select<'a>(
     let is_named = |it: &&VolumeStatus| match it.consumers {
         _ if it.id.as_str() == text => true,
         Some(_) => it.service == text && it.is_current,
-        None => it.instance_name() == text || (it.service == text && !it.is_old_copy),
+        None => it.is_in_force() && (it.instance_name() == text || it.service == text),
     };
     let (found, mut others): (Vec<_>, Vec<_>) = all.partition(is_named);
     if found.is_empty() {

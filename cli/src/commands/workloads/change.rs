@@ -6,8 +6,9 @@ use bytes::Bytes;
 use clap::Args;
 use frameworks::detached;
 use http::Method;
+use scheduler_client::SchedulerError;
 use scheduler_core::{Name, Version};
-use scheduler_formats::status::{Receipt, RunInputs, Status};
+use scheduler_formats::status::{CopyAtStake, Receipt, RunInputs, Status};
 use tokio::time::sleep;
 
 use super::rollout::Watch;
@@ -16,6 +17,7 @@ use super::sources::assignment;
 use super::subject::{Subject, whole};
 use crate::batches;
 use crate::commands::operator::POLL_INTERVAL;
+use crate::output::ask_user;
 use crate::output::hints::quote;
 use crate::output::status::{headline, overview};
 use crate::output::{print_hint, print_text};
@@ -80,6 +82,9 @@ pub(crate) struct Abandon {
     /// The service or job. If its old task still runs somewhere, it then runs twice.
     #[arg(value_parser = whole)]
     pub(super) name: Name,
+    /// Goes on without the data of its volumes, without asking.
+    #[arg(long)]
+    yes: bool,
 }
 
 #[derive(Debug, Args)]
@@ -212,9 +217,46 @@ impl Remove {
 
 impl Abandon {
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
-        let path = format!("abandon/{}", self.name);
-        let () = scheduler.call(Method::POST, &path, Bytes::new()).await?;
-        print_text(&headline(&scheduler.status(&self.name).await?))
+        let (name, mut body) = (&self.name, Bytes::new());
+        let status = scheduler.status(name).await?;
+        if status.has_volumes {
+            let path = format!("preview-abandon/{name}");
+            let copies: Vec<CopyAtStake> =
+                match scheduler.call(Method::POST, &path, Bytes::new()).await {
+                    // A scheduler of release 1.13 doesn't tell.
+                    Err(SchedulerError::Refused { status: 404, .. }) => Vec::new(),
+                    copies => copies?,
+                };
+            // Without either, the scheduler says that nothing waits.
+            if !copies.is_empty() || status.advice.is_some() {
+                ask_user(&self.warning(&copies), self.yes, "--yes")?;
+            }
+            let ids: Vec<_> = copies.iter().map(|it| &it.id).collect();
+            body = serde_json::json!({"copies": ids}).to_string().into();
+        }
+        let () = scheduler
+            .call(Method::POST, &format!("abandon/{name}"), body)
+            .await?;
+        print_text(&headline(&scheduler.status(name).await?))
+    }
+
+    /// Names the data that the service would go on without.
+    fn warning(&self, copies: &[CopyAtStake]) -> String {
+        let describe = |CopyAtStake {
+                            name, path, host, ..
+                        }: &_| match path {
+            Some(path) => format!("\n  '{path}' of {name}, on {host}"),
+            None => format!("\n  {name}, on {host}"),
+        };
+        let (name, list) = (&self.name, copies.iter().map(describe).collect::<String>());
+        if list.is_empty() {
+            return format!(
+                "{name} may start on an empty volume, although a machine that is away has its data."
+            );
+        }
+        format!(
+            "{name} will go on without the data in:{list}\nThat stays listed. `mesos volumes import` would start it on an export instead."
+        )
     }
 }
 

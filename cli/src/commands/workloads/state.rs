@@ -25,7 +25,7 @@ use crate::commands::backup;
 use crate::find::is_active;
 use crate::output::status::headline;
 use crate::output::{hints, note, print_hint, print_text};
-use crate::scheduler::{Scheduler, Workloads as _};
+use crate::scheduler::{Scheduler, Selection, Workloads as _};
 
 /// Maximum time for which a restore waits for the master. It also works without one.
 const MASTER_TIMEOUT: Duration = Duration::from_secs(15);
@@ -66,7 +66,7 @@ pub(crate) enum Command {
     Unknown,
     /// Makes a service's unknown tasks its instances, without a restart.
     Adopt {
-        /// The service. Its definition should be the one that the tasks run.
+        /// The service, or a group. Its definition should be the one that the tasks run.
         name: Name,
         /// Gives it an instance on this unknown volume instead. Repeat it for each of its paths.
         #[arg(long = "volume", value_name = "ID")]
@@ -275,16 +275,27 @@ async fn print_unknown(unknown: &Restored, cluster: &Cluster) -> Result<(), Box<
             None => writeln!(text, "  task {id}")?,
         }
     }
-    for (id, UnknownVolume { host, path, .. }) in &unknown.volumes {
-        writeln!(text, "  volume {id} ('{path}' on {host})")?;
+    for (
+        id,
+        UnknownVolume {
+            host, path, volume, ..
+        },
+    ) in &unknown.volumes
+    {
+        let owner = volume
+            .as_ref()
+            .map(|it| format!(" of {it}"))
+            .unwrap_or_default();
+        writeln!(text, "  volume {id} ('{path}'{owner} on {host})")?;
     }
     text.push_str(
-        "To keep them, deploy the service's latest definition with `mesos deploy --no-wait FILE`. Then\n  \
+        "To keep them, deploy the service's latest definition with `mesos deploy --no-wait FILE`. The scheduler \
+         then adopts what leaves no doubt. For the rest:\n  \
          mesos state adopt NAME              adopts its tasks with their volumes\n  \
          mesos state adopt NAME --volume=ID  adopts a volume that no task uses\n\
-         To end them:\n  \
-         mesos kill TASK\n  \
-         mesos volumes destroy ID            deletes the volume's data\n",
+         To end a task:\n  \
+         mesos kill TASK\n\
+         Such a volume may have the newest data. `mesos volumes` shows its size and last use.\n",
     );
     print_hint(&text.replace("\n  mesos ", &format!("\n  {} ", hints::program())))
 }
@@ -294,9 +305,43 @@ async fn adopt(
     volumes: &[String],
     scheduler: &Scheduler<'_>,
 ) -> Result<(), Box<dyn Error>> {
+    if let Selection::Group(members) = scheduler.select(name).await? {
+        if !volumes.is_empty() {
+            return Err(format!(
+                "{name} is a group. With --volume, name the service or job that is to use it."
+            )
+            .into());
+        }
+        let unknown: Restored = scheduler.get("unknown").await?;
+        let services = members
+            .iter()
+            .filter(|it| !it.is_job)
+            .filter_map(|it| it.name.parse::<Name>().ok());
+        let services: Vec<_> = services
+            .filter(|it| unknown.tasks_of(it).next().is_some())
+            .collect();
+        for service in &services {
+            adopt_for(service, &[], scheduler).await?;
+        }
+        if services.is_empty() {
+            note(&format!("No service of {name} has an unknown task."));
+        }
+        return Ok(());
+    }
+    adopt_for(name, volumes, scheduler).await
+}
+
+async fn adopt_for(
+    name: &Name,
+    volumes: &[String],
+    scheduler: &Scheduler<'_>,
+) -> Result<(), Box<dyn Error>> {
     let adoption = if volumes.is_empty() {
         let unknown: Restored = scheduler.get("unknown").await?;
         let own = BTreeSet::from_iter(unknown.tasks_of(name).map(|(id, _)| id));
+        if own.is_empty() {
+            note(&format!("{name} has no unknown task."));
+        }
         let tasks = active_tasks(scheduler.cluster).await?;
         Adoption::Tasks(
             tasks

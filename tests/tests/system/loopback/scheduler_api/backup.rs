@@ -84,24 +84,18 @@ fn a_lost_state_is_noticed_and_an_older_export_kills_nothing() {
     assert_eq!(unknown.matches("  task ").count(), 3);
     assert_has(&unknown, "  task shop/db@");
     site.replace_scheduler("scheduler", &[]);
-    eventually("the scheduler lists the newer tasks", || {
-        site.mesos(0, "state unknown", "")
-            .matches("  task ")
-            .count()
-            == 3
-    });
-    eventually("the status names the way out", || {
-        let status = site.get("/v1/workloads/shop/db").to_string();
-        status.contains("mesos state adopt shop/db")
+    eventually("only the tasks without a definition are listed", || {
+        let unknown = site.mesos(0, "state unknown", "");
+        unknown.matches("  task ").count() == 2 && !unknown.contains("shop/db")
     });
     site.mesos(0, "deploy --no-wait -", &web);
-    site.mesos(0, "state adopt shop/db", "");
-    site.mesos(0, "state adopt web", "");
+    eventually("they are adopted", || {
+        site.mesos(0, "state unknown", "")
+            .contains("knows all tasks and volumes")
+    });
+    // The scripts of earlier releases ask for that.
+    assert_has(&site.mesos(0, "state adopt web", ""), "has no unknown task");
     site.wait_for_deployments();
-    assert_has(
-        &site.mesos(0, "state unknown", ""),
-        "knows all tasks and volumes",
-    );
     assert_eq!(site.all_tasks(), tasks);
     assert_eq!(
         site.get("/v1/workloads/web")["instances"][0]["addresses"],
@@ -137,15 +131,9 @@ fn a_restore_without_the_key_lists_the_secrets_and_a_newer_volume_is_adopted() {
         "shop/password",
     );
     site.replace_scheduler("scheduler", &[&new]);
-    site.mesos(0, "deploy --no-wait -", &database(10));
+    site.deploy(0, &database(10));
     let adopt = format!("state adopt shop/db --volume={}", volume.as_str().unwrap());
-    eventually("the status names the volume", || {
-        site.get("/v1/workloads/shop/db")
-            .to_string()
-            .contains(&adopt)
-    });
     site.mesos(0, &adopt, "");
-    site.wait_for_deployments();
     let volumes = site.get("/v1/volumes");
     assert!(
         volumes[0]["id"] == volume && volumes[1].is_null(),

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use super::{QUICK, ServiceCluster, assert_has, eventually};
 
 /// Defines `shop/NAME`, which writes its name into each of its volumes when it starts.
-fn sharer(name: &str, count: u32, volumes: &str) -> String {
+fn consumer(name: &str, count: u32, volumes: &str) -> String {
     format!(
         "service: shop/{name}\ninstances: {count}\nports: []\ncpus: 0.1\nvolumes: [{volumes}]\n{QUICK}\n\
          command: for it in at-*; do echo {name} >> $it/log; done; exec sleep 600\n"
@@ -39,7 +39,7 @@ fn await_log(site: &ServiceCluster, volume: &str, sorted: &str) {
 }
 
 #[test]
-fn sharers_move_together_and_only_the_removal_of_their_group_deletes_the_data() {
+fn consumers_move_together_and_only_the_removal_of_their_group_deletes_the_data() {
     let mut site = ServiceCluster::start(25_700);
     let (html, data) = (
         "{path: at-a, name: html}",
@@ -47,9 +47,9 @@ fn sharers_move_together_and_only_the_removal_of_their_group_deletes_the_data() 
     );
     let dump = "job: shop/dump\nvolumes: [{path: in, name: data}]\ncommand: echo dump >> in/log";
     let all = [
-        sharer("web", 2, html),
-        sharer("db", 1, data),
-        sharer("php", 1, &format!("{html}, {data}")),
+        consumer("web", 2, html),
+        consumer("db", 1, data),
+        consumer("php", 1, &format!("{html}, {data}")),
         dump.to_owned(),
     ];
     site.deploy(0, &all.join("---\n"));
@@ -64,7 +64,7 @@ fn sharers_move_together_and_only_the_removal_of_their_group_deletes_the_data() 
         "shop/db",
     );
 
-    // The move of one sharer takes all along.
+    // The move of one consumer takes all along.
     assert_has(&site.mesos(1, "drain 127.0.0.1", ""), "`mesos volumes move");
     let resources = "--resources=cpus:4;mem:2048;disk:200";
     site.cluster.add_agent(&["--hostname=second", resources]);
@@ -75,17 +75,17 @@ fn sharers_move_together_and_only_the_removal_of_their_group_deletes_the_data() 
     await_log(&site, "shop/data", "db db dump php php");
     assert_eq!(place(&site, "shop/data").0, "second");
 
-    // The data outlives its sharers, and returns under another path in another service.
+    // The data outlives its consumers, and returns under another path in another service.
     let archive = site.cluster.folder.path().join("html.tar");
     let export = format!("volumes export shop/html {}", archive.display());
     assert_has(&site.mesos(1, &export, ""), "uses this volume");
     site.mesos(0, "remove shop/web", "");
     site.mesos(0, "remove shop/php", "");
-    assert_has(&site.mesos(0, "volumes", ""), "(shop/html: left)");
+    assert_has(&site.mesos(0, "volumes", ""), " left, newest ");
     assert_has(&site.mesos(0, "status", ""), "shop/html");
     assert_has(&site.mesos(1, "status shop/html", ""), "It is a volume");
     site.mesos(0, &export, "");
-    site.deploy(0, &sharer("new", 1, "{path: at-c, name: html}"));
+    site.deploy(0, &consumer("new", 1, "{path: at-c, name: html}"));
     await_log(&site, "shop/html", "new php php web web web web");
     site.mesos(0, "scale shop/new 0", "");
     let import = format!("volumes import shop/html {} --replace", archive.display());

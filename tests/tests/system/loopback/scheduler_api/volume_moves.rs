@@ -52,7 +52,7 @@ fn an_import_brings_an_export_back_and_changes_nothing_if_it_is_refused() {
     for (bad, words) in [
         (&archive[..10 << 20], "cut off"),
         (&damaged, "checksum is wrong"),
-        (&archive[1024..], "not from `mesos volumes export`"),
+        (&archive[1024..], "data follows its end"),
     ] {
         fs::write(file("bad.tar"), bad).unwrap();
         let refusal = site.mesos(
@@ -115,7 +115,11 @@ fn a_move_follows_a_constraint_and_keeps_the_old_copy() {
     );
 
     assert_eq!(starts(&old_folder), 2);
-    assert_has(&site.mesos(0, "volumes", ""), ": old copy)");
+    let list = site.mesos(0, "volumes", "");
+    let rows: Vec<_> = list.lines().collect();
+    assert_has(rows[1], " in use, newest ");
+    assert_has(rows[2], " old copy ");
+    assert!(!list.contains('?'), "both copies are measured: {list}");
     site.mesos(0, &format!("{destroy} --yes"), "");
     eventually("the old copy is gone", || {
         site.get("/v1/volumes")[1].is_null() && !old_folder.exists()

@@ -62,8 +62,8 @@ fn data_survives_growth_a_rollback_and_a_group_that_leaves_it_out() {
     retire();
     assert_has(&site.mesos(0, "status", ""), "removed, keeps 1 volume");
     let listed = site.mesos(0, "volumes", "");
-    assert_has(&listed, "(shop/db@");
-    assert_has(&listed, ": left)");
+    assert_has(&listed, " shop/db@");
+    assert_has(&listed, " left ");
     site.deploy(0, &database(20));
     wait_for_starts(&site, &log, 4);
 
@@ -122,7 +122,7 @@ fn a_job_resumes_on_its_volume_after_a_signal_and_a_drain() {
     site.mesos(0, "trigger sum", "");
     assert_eq!(runs(), "1\n1\n1\n2\n");
     assert_eq!(status()["runs"][1]["has_succeeded"], true);
-    assert_has(&site.mesos(0, "volumes", ""), ": idle)");
+    assert_has(&site.mesos(0, "volumes", ""), " idle ");
     assert_has(
         &site.mesos(1, "abandon sum", ""),
         "no instance whose agent is away",
@@ -131,7 +131,10 @@ fn a_job_resumes_on_its_volume_after_a_signal_and_a_drain() {
     drain();
     site.mesos(0, "trigger sum --no-wait", "");
     await_reason();
-    site.mesos(0, "abandon sum", "");
+    let question = site.mesos(1, "abandon sum", "");
+    assert_has(&question, "without the data in:\n  '");
+    assert_has(&question, "Add --yes");
+    site.mesos(0, "abandon sum --yes", "");
     assert_eq!(status()["volumes"][0]["state"], "abandoned");
     site.mesos(0, "remove sum --destroy-volumes", "");
     site.mesos(0, "reactivate 127.0.0.1", "");

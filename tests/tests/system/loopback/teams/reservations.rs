@@ -75,7 +75,11 @@ fn data_is_deleted_only_when_it_is_unused_and_on_confirmation() {
         .push(volume.unwrap().clone());
     scheduler.launch(&offer, &[task], 600.0);
     scheduler.wait_for_state("server", "TASK_RUNNING");
-    assert_prints(&cluster, "volumes", "pg node1 db 1 GB root data server");
+    assert_prints(
+        &cluster,
+        "volumes",
+        "pg node1 db 1 GB root data 1 kB now - in use server",
+    );
     assert_refused(
         &cluster,
         &[
@@ -143,9 +147,6 @@ fn a_terminal_is_asked_for_the_id_of_the_volume() {
         writeln!(keys, "{answer}").unwrap();
         terminal.wait_for_line(result);
     }
-    assert_prints(
-        &cluster,
-        "volumes",
-        "USED BY\npg node1 b 10 MB root data - (shared)",
-    );
+    assert_prints(&cluster, "volumes", "USED BY\npg node1 b 10 MB root data ");
+    assert_prints(&cluster, "volumes", "idle - (shared)");
 }

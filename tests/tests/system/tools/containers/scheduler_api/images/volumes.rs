@@ -93,7 +93,7 @@ impl Shop {
 }
 
 #[test]
-fn sharers_find_one_whole_copy_of_the_image_and_leave_owners_and_modes_alone() {
+fn consumers_find_one_whole_copy_of_the_image_and_leave_owners_and_modes_alone() {
     let shop = Shop::start(IN_TEAM);
     let look = "echo $(ls -A /srv | wc -l) $(stat -c %u:%a /srv)";
     let whole = format!("{IMAGE_FILES} 33:775");

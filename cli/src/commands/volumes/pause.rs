@@ -1,0 +1,163 @@
+//! Stops the services of a group for a copy of its volumes, and starts them again.
+
+use std::collections::BTreeSet;
+use std::error::Error;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::Method;
+use scheduler_formats::status::{DeploymentStatus, Receipt, Status};
+use tokio::time::{sleep, timeout};
+
+use crate::commands::operator::POLL_INTERVAL;
+use crate::output::hints::{program, quote};
+use crate::output::{note, some_of};
+use crate::scheduler::Scheduler;
+
+/// Time for which the next services wait for the earlier ones to stop or start.
+const STEP_TIMEOUT: Duration = Duration::from_secs(15 * 60);
+
+/// The services that run, in the order of their start. Those of one step don't depend on each other.
+pub(super) struct Pause<'a> {
+    scheduler: &'a Scheduler<'a>,
+    /// The name and the number of instances of each.
+    steps: Vec<Vec<(String, u32)>>,
+}
+
+impl<'a> Pause<'a> {
+    /// Plans the pause. Fails if a member can't be stopped now.
+    pub(super) fn new(scheduler: &'a Scheduler<'a>, members: &[Status]) -> Result<Self, String> {
+        for member in members {
+            let name = quote(&member.name);
+            let problem = if member.has_volumes && !member.active_runs.is_empty() {
+                format!("{name} has a run. Wait for its end, or run `mesos kill {name}`")
+            } else if member.has_volumes && member.is_per_agent {
+                format!(
+                    "{name} runs on each agent, and can't be stopped. Copy the volumes one by one"
+                )
+            } else if member.deployment.is_some() && member.advice.is_none() {
+                format!("{name} is being deployed. Wait for the end of that")
+            } else {
+                continue;
+            };
+            return Err(format!("{problem}. Nothing has changed."));
+        }
+        let mut open: Vec<_> = members.iter().filter(|it| !it.is_volume).collect();
+        let mut steps = Vec::new();
+        while !open.is_empty() {
+            let names: BTreeSet<_> = open.iter().map(|it| it.name.clone()).collect();
+            let is_free = |it: &&Status| !it.after.iter().any(|it| names.contains(it));
+            // Services that use each other go together.
+            let has_free = open.iter().any(is_free);
+            let step = open
+                .extract_if(.., |it| !has_free || is_free(it))
+                .filter_map(running);
+            steps.push(step.collect::<Vec<_>>());
+        }
+        steps.retain(|it| !it.is_empty());
+        Ok(Self { scheduler, steps })
+    }
+
+    /// Returns the commands that start the services.
+    pub(super) fn commands(&self) -> String {
+        let command = |(name, count): &(String, u32)| {
+            format!("\n  {} scale {} {count}", program(), quote(name))
+        };
+        self.steps.iter().flatten().map(command).collect()
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.steps.is_empty()
+    }
+
+    /// Stops the services, each before those that it depends on.
+    pub(super) async fn stop(&self) -> Result<(), Box<dyn Error>> {
+        if !self.is_empty() {
+            note(&format!(
+                "If this command is killed, start the services with:{}",
+                self.commands()
+            ));
+        }
+        for step in self.steps.iter().rev() {
+            note(&format!("Stopping {}", names(step)));
+            self.scale(step, |_| 0).await?;
+        }
+        Ok(())
+    }
+
+    /// Starts them again. A service that doesn't come up holds up no other.
+    pub(super) async fn start(&self) -> Result<(), String> {
+        let mut result = Ok(());
+        for step in &self.steps {
+            note(&format!("Starting {}", names(step)));
+            let started = tokio::select! {
+                started = self.scale(step, |count| count) => started,
+                () = daemon::interrupted() => return Err(format!("Interrupted. Start the services with:{}", self.commands())),
+            };
+            result = result.and(started);
+        }
+        result.map_err(|error| {
+            format!(
+                "{error}\nIf services are still stopped, start them with:{}",
+                self.commands()
+            )
+        })
+    }
+
+    async fn scale(
+        &self,
+        step: &[(String, u32)],
+        count: fn(u32) -> u32,
+    ) -> Result<(), Box<dyn Error>> {
+        let mut deployments = Vec::new();
+        for (name, before) in step {
+            let path = format!("scale/{name}?force=true&instances={}", count(*before));
+            let receipt: Receipt = self
+                .scheduler
+                .call(Method::POST, &path, Bytes::new())
+                .await?;
+            deployments.extend(receipt.deployment.map(|id| (name, id)));
+        }
+        for (name, id) in deployments {
+            let ended = async {
+                loop {
+                    let status: DeploymentStatus =
+                        self.scheduler.get(&format!("deployments/{id}")).await?;
+                    if status.outcome.is_some() {
+                        return Ok::<_, Box<dyn Error>>(());
+                    }
+                    sleep(POLL_INTERVAL).await;
+                }
+            };
+            let late = |_| {
+                format!(
+                    "{name} takes too long. `mesos why {}` explains it.",
+                    quote(name)
+                )
+            };
+            timeout(STEP_TIMEOUT, ended).await.map_err(late)??;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the name and the number of instances of a service that is meant to run.
+fn running(status: &Status) -> Option<(String, u32)> {
+    let wanted = status
+        .availability
+        .filter(|it| it.wanted > 0 && !status.is_per_agent)?
+        .wanted;
+    Some((
+        status.name.clone(),
+        u32::try_from(wanted + status.finished).ok()?,
+    ))
+}
+
+fn names(step: &[(String, u32)]) -> String {
+    some_of(
+        &step
+            .iter()
+            .map(|(name, _)| name.clone())
+            .collect::<Vec<_>>(),
+    )
+}
