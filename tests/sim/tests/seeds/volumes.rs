@@ -1,19 +1,23 @@
 //! The simulated disk with an agent's volumes. Changes take a while and may fail, and an agent can
 //! die before or after they have an effect.
 
+mod files;
+
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use agent::{Answer, Disk, NoDisk};
-use agent_core::VolumeFolder;
+use agent::{Answer, Disk, NoDisk, VolumeFiles};
 use agent_core::input::FoundSandbox;
+use agent_core::{Config, VolumeFolder};
 use model::AgentId;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use tokio::time::sleep;
 
+use self::files::Files;
+pub use self::files::archive_of;
 use crate::events::Event;
 use crate::hosts::Scene;
 use crate::observer::{Mode, Observer};
@@ -30,6 +34,9 @@ const FAILS: f64 = 0.03;
 pub struct Volumes {
     agent: usize,
     folders: Arc<Mutex<BTreeSet<PathBuf>>>,
+    files: Arc<Mutex<Files>>,
+    /// Whether the cluster has a scheduler, which alone copies and describes volumes.
+    has_scheduler: bool,
     rng: Arc<Mutex<StdRng>>,
     observer: Observer,
     seams: Seams,
@@ -46,6 +53,8 @@ impl Volumes {
         Self {
             agent,
             folders: Arc::default(),
+            files: Arc::default(),
+            has_scheduler: scene.site.is_some(),
             rng: Arc::new(Mutex::new(StdRng::seed_from_u64(
                 seed ^ (agent as u64) << 32,
             ))),
@@ -58,14 +67,16 @@ impl Volumes {
         self.folders.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Applies a change to each folder after a while, or fails. A change that had its effect before
-    /// the agent died must not fail when it is repeated.
-    fn change(
+    fn files(&self) -> MutexGuard<'_, Files> {
+        self.files.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Does some work after a while, or fails.
+    fn later<T: Send + 'static>(
         &self,
-        folders: Vec<VolumeFolder>,
         may_fail: bool,
-        change: fn(&Self, PathBuf),
-    ) -> Answer<()> {
+        work: impl FnOnce(&Self) -> T + Send + 'static,
+    ) -> Answer<T> {
         let rng = &mut *self.rng.lock().unwrap_or_else(PoisonError::into_inner);
         let (before, after) = (millis(rng, 0, MAX_LATENCY), millis(rng, 0, MAX_LATENCY));
         let fails = self.observer.mode() == Mode::Working && rng.random_bool(FAILS) && may_fail;
@@ -75,11 +86,22 @@ impl Volumes {
             if fails {
                 return Err("simulated".to_owned());
             }
-            for folder in folders {
-                change(&disk, folder.path);
-            }
+            let result = work(&disk);
             sleep(after).await;
-            Ok(())
+            Ok(result)
+        })
+    }
+
+    /// Applies a change to each folder. A change that had its effect before the agent died must not fail when it is
+    /// repeated.
+    fn change_each(
+        &self,
+        folders: Vec<VolumeFolder>,
+        may_fail: bool,
+        change: fn(&Self, PathBuf),
+    ) -> Answer<()> {
+        self.later(may_fail, move |disk| {
+            folders.into_iter().for_each(|it| change(disk, it.path))
         })
     }
 
@@ -99,6 +121,10 @@ fn id(folder: &Path) -> String {
 }
 
 impl Disk for Volumes {
+    fn volume_files(&self, _: &Arc<Config>) -> Option<Arc<dyn VolumeFiles>> {
+        self.has_scheduler.then(|| Arc::new(self.clone()) as _)
+    }
+
     fn usage(&self, path: &Path) -> Answer<f64> {
         NoDisk.usage(path)
     }
@@ -122,7 +148,7 @@ impl Disk for Volumes {
 
     fn create_volumes(&self, folders: Vec<VolumeFolder>) -> Answer<()> {
         let is_new = folders.iter().all(|it| !self.folders().contains(&it.path));
-        self.change(folders, is_new, |disk, path| {
+        self.change_each(folders, is_new, |disk, path| {
             let event = Event::VolumeMade(disk.agent, id(&path));
             if disk.folders().insert(path) {
                 disk.observer.note(event);
@@ -132,7 +158,7 @@ impl Disk for Volumes {
 
     fn erase_volumes(&self, folders: Vec<VolumeFolder>) -> Answer<()> {
         let has_data = folders.iter().all(|it| self.folders().contains(&it.path));
-        self.change(folders, has_data, |disk, mut path| {
+        self.change_each(folders, has_data, |disk, mut path| {
             if disk.seams.pass(Seam::Erase(&mut path)) {
                 disk.delete(&path);
             }

@@ -43,8 +43,12 @@ pub enum Fact {
     StopAsked(String),
     /// The operator begins to copy the first volume to the second.
     Copying(String, String),
-    /// This copy is whole, and the operator is about to finish its move.
-    Copied(String),
+    /// An agent has given the volume with the first ID the data of an archive, which was made from the second.
+    Filled(String, String),
+    /// The operator has agreed to go on without the copy with this ID.
+    GivenUp(String),
+    /// The operator has asked for the copy with this ID.
+    Chosen(String),
     /// The scheduler has confirmed the move to this copy.
     Moved(String),
     /// The scheduler has stored a version with another program.
@@ -103,8 +107,6 @@ pub enum Fact {
     RivalKilled(TaskId),
     /// A batch has ended. These commands have failed.
     BatchEnded(Vec<String>),
-    /// A new leader has read the state.
-    TookOver,
     /// A daemon may not know what happens.
     Disturbed,
 }

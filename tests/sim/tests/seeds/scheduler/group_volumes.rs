@@ -36,7 +36,7 @@ fn one() {
     super::trace(Plan::with_group_volumes);
 }
 
-fn removes_the_group_with_a_sharer(seam: Seam<'_>, _: &mut Memory) -> Fate {
+fn removes_the_group_with_a_consumer(seam: Seam<'_>, _: &mut Memory) -> Fate {
     if let Seam::Request(request) = seam
         && request.method == "DELETE"
         && request.path.starts_with("/v1/workloads/w0/")
@@ -49,7 +49,7 @@ fn removes_the_group_with_a_sharer(seam: Seam<'_>, _: &mut Memory) -> Fate {
 #[test]
 fn planted_bugs_are_found() {
     assert!((0..SEEDS).any(|seed| {
-        let seams = Seams::with(removes_the_group_with_a_sharer, seed);
+        let seams = Seams::with(removes_the_group_with_a_consumer, seed);
         let outcome = cluster::run(&Plan::with_group_volumes(seed), seams, false);
         outcome.violations.iter().any(|it| it.starts_with("data"))
     }));

@@ -15,6 +15,7 @@ mod operator;
 mod order;
 mod plan;
 mod ports;
+mod project;
 mod proxy;
 mod resuming;
 mod rivals;

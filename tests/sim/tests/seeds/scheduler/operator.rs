@@ -2,6 +2,7 @@
 //! the next request.
 
 mod moves;
+mod rescues;
 mod restores;
 
 use std::time::Duration;
@@ -20,7 +21,7 @@ use tokio::time::sleep;
 
 use super::facts::{Change, Fact};
 use super::host::PORT;
-use super::plan::{Action, BACKUP, Part};
+use super::plan::{Action, BACKUP, Lasting, Part};
 use super::rules::Report;
 use super::site::Site;
 use super::store::Disk;
@@ -85,6 +86,14 @@ fn awaits_promotion(status: &Value) -> bool {
     (status["advice"].as_str()).is_some_and(|it| it.contains("`mesos promote "))
 }
 
+fn names_dead_agent(advice: &str, truth: &Truth) -> bool {
+    truth.plan.lasting == Some(Lasting::DeadZone)
+        && truth.agents.iter().enumerate().any(|(number, it)| {
+            it.usable_since.is_none()
+                && advice.contains(&format!("agent on {} ", faults::agent(number)))
+        })
+}
+
 /// Returns whether the operator knows that a service waits in vain for the agent that its advice names.
 fn may_abandon(workload: usize, advice: &str, truth: &Truth) -> bool {
     // A restored state waits for each agent that was away at the restore, also if the agent has a new ID since.
@@ -101,7 +110,7 @@ fn may_abandon(workload: usize, advice: &str, truth: &Truth) -> bool {
             truth.is_stranded(workload)
                 || (is_replaced && !truth.tasks_of(workload).any(Task::runs))
         }
-        _ => is_replaced,
+        _ => is_replaced || (truth.plan.remedy.is_some() && names_dead_agent(advice, truth)),
     }
 }
 
@@ -255,8 +264,7 @@ impl Operator {
             }
             Action::DestroyLeft(workload) if self.wanted[workload].is_none() => {
                 for id in self.scene.observer.with_rules(|it| it.volumes_of(workload)) {
-                    let destroy =
-                        request("DELETE", format!("/v1/volumes/{}", id.replace('#', "%23")));
+                    let destroy = request("DELETE", format!("/v1/volumes/{id}"));
                     let _ = self
                         .ask(
                             "DestroyLeft",
@@ -555,8 +563,7 @@ impl Operator {
         if advice.contains(&format!("`mesos abandon {name}`"))
             && observer.with_rules(|it| may_abandon(workload, advice, &it.truth))
         {
-            self.call("POST", format!("/v1/abandon/{name}")).await?;
-            self.note_success("Abandon");
+            self.rescue(&name, advice).await?;
         }
         let wanted = self.wanted[workload]?;
         if service.layout == Layout::Filler {

@@ -6,6 +6,7 @@ mod moving;
 mod networks;
 mod order;
 mod ports;
+mod project;
 mod resuming;
 mod sharing;
 
@@ -19,6 +20,7 @@ use zookeeper::model::Settings;
 pub use self::group_volumes::{BACKUP, DATABASE};
 pub use self::moving::MoveEnd;
 pub use self::order::Part;
+pub use self::project::Remedy;
 use super::rivals::Rival;
 use super::workloads::{Checks, Flaw, Form, Job, Layout, Publish, Service, Trigger, Workload};
 use crate::faults::{self, Cut, Fault, Kind, LEADER, LEADING_SCHEDULER};
@@ -51,6 +53,8 @@ pub struct Plan {
     pub late_faults: Vec<Fault>,
     /// A trouble that outlasts the other faults.
     pub lasting: Option<Lasting>,
+    /// Without one, the operator waits for the machines that have volumes.
+    pub remedy: Option<Remedy>,
     /// The workload whose group has a role of its own, with a quota.
     pub team: Option<usize>,
     /// The other frameworks.
@@ -82,7 +86,7 @@ pub enum Action {
     Trigger(usize),
     /// Deletes a workload with its volumes.
     Remove(usize),
-    /// Deletes the group of the sharers with its volumes.
+    /// Deletes the group of the consumers with its volumes.
     RemoveGroup,
     /// Updates a service's group to have no services, which leaves the volumes.
     Retire(usize),
@@ -131,6 +135,7 @@ impl Plan {
             late_actions: Vec::new(),
             late_faults: Vec::new(),
             lasting: None,
+            remedy: None,
             team: None,
             rivals: Vec::new(),
             application: None,
@@ -181,7 +186,7 @@ impl Plan {
 
     fn some_count(&self, workload: usize, least: u32, rng: &mut StdRng) -> u32 {
         let most = match self.workloads[workload].layout() {
-            _ if self.is_sharer(workload) && workload == DATABASE => return 1,
+            _ if self.is_consumer(workload) && workload == DATABASE => return 1,
             Some(Layout::Anywhere | Layout::Zones) => 5,
             Some(Layout::Unique | Layout::Volumes) => 2,
             _ => return 1,
@@ -478,14 +483,18 @@ impl Plan {
     }
 
     fn add_lasting_trouble(&mut self, rng: &mut StdRng) {
-        let (at, agent) = (self.some_time(rng), self.some_agent(rng));
-        let agents = &self.cluster.agents;
         let all = [
             Lasting::FullCluster,
             Lasting::BrokenAgent,
             Lasting::DeadZone,
         ];
-        let lasting = *self.lasting.insert(choose(rng, &all));
+        self.add_one_of(&all, rng);
+    }
+
+    fn add_one_of(&mut self, troubles: &[Lasting], rng: &mut StdRng) {
+        let (at, agent) = (self.some_time(rng), self.some_agent(rng));
+        let agents = &self.cluster.agents;
+        let lasting = *self.lasting.insert(choose(rng, troubles));
         let kinds = match lasting {
             Lasting::FullCluster => {
                 let count = u32::try_from(agents.len()).unwrap_or(0) * CPUS * 2 + 1;

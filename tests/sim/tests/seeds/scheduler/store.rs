@@ -216,7 +216,6 @@ impl Store for FaultyStore {
             }
             disk.contents().latest = records.clone();
             disk.contents().leader = Some(Arc::downgrade(&store));
-            disk.observer.note(Event::Fact(Fact::TookOver));
             Ok(records)
         })
     }

@@ -42,8 +42,6 @@ pub struct Truth {
     pub proxies: BTreeMap<TaskId, Proxy>,
     /// Time of the operator's restore.
     pub restored: Option<Duration>,
-    /// Number of leaders since then.
-    leaders: usize,
     /// The tasks that were launched between the export and the restore.
     forgotten: BTreeSet<TaskId>,
     /// The agent that the scheduler has chosen for each task, and when.
@@ -54,6 +52,8 @@ pub struct Truth {
     pub volumes: BTreeMap<String, Volume>,
     /// The IDs of the volumes that agents have created.
     pub created: BTreeSet<String>,
+    /// The IDs of those that have got the data of an archive.
+    pub filled: BTreeSet<String>,
     /// The volumes into which the operator has copied data, by their IDs.
     pub copies: BTreeMap<String, VolumeCopy>,
     pub agents: Vec<Agent>,
@@ -129,8 +129,14 @@ pub struct Volume {
     pub last_sent: Duration,
     pub has_data: bool,
     pub is_deleted: bool,
+    /// The group's volume or the instance of which it is a copy.
+    pub name: String,
     /// Whether the operator has marked its agent as gone.
+    pub is_on_gone_agent: bool,
+    /// Whether the operator has agreed to go on without it, since its latest launch.
     pub is_given_up: bool,
+    /// The last time at which the operator has asked for it.
+    pub chosen: Option<Duration>,
     /// The last time at which the operator wanted its instance stopped for a move.
     pub stop_asked: Option<Duration>,
 }
@@ -222,9 +228,9 @@ impl Truth {
             assigned: BTreeMap::new(),
             unreachable: BTreeSet::new(),
             restored: None,
-            leaders: 0,
             volumes: BTreeMap::new(),
             created: BTreeSet::new(),
+            filled: BTreeSet::new(),
             copies: BTreeMap::new(),
             agents: vec![Agent::default(); plan.cluster.agents.len()],
             agent_ids: BTreeMap::new(),
@@ -290,29 +296,6 @@ impl Truth {
         let back = self.agents[task.launch.agent].usable_since;
         self.is_forgotten(task)
             && back.is_none_or(|it| Some(it) > self.restored && it >= self.horizon())
-    }
-
-    /// Returns whether an older file can't tell a forgotten task from one that it has given up. The manual names these
-    /// limits. Both begin with the older state's first launch.
-    pub fn is_reported_too_late(&self, task: &Task) -> bool {
-        self.plan.has_put_back()
-            && self.is_forgotten(task)
-            && self
-                .assigned
-                .values()
-                .any(|(_, at)| Some(*at) > self.restored)
-            && (task.launch.run.is_some() || (self.leaders > 1 && self.is_hidden(task)))
-    }
-
-    /// Returns whether an older file was put back, and the master can report no instance that reveals this.
-    pub fn is_put_back_invisible(&self) -> bool {
-        let mut instances = self
-            .tasks
-            .values()
-            .filter(|it| it.runs() && it.launch.run.is_none());
-        self.plan.has_put_back()
-            && self.restored.is_some()
-            && !instances.any(|it| self.is_forgotten(it) && !self.is_hidden(it))
     }
 
     /// Returns whether an agent will never return under this ID.
@@ -419,6 +402,12 @@ impl Truth {
     pub fn is_old_copy(&self, id: &str) -> bool {
         let mut copies = self.copies.iter();
         copies.any(|(copy, it)| it.from == id && self.volumes.contains_key(copy))
+    }
+
+    /// Returns whether the operator has finished a move of a copy's data.
+    pub fn is_superseded(&self, id: &str) -> bool {
+        let mut copies = self.copies.values();
+        self.is_old_copy(id) || copies.any(|it| it.from == id && it.stage == CopyStage::Confirmed)
     }
 
     /// Returns whether a job has been triggered, so that not all its runs are its schedule's.
@@ -529,6 +518,21 @@ impl Truth {
         if !snapshot.quotas.is_empty() {
             self.quota_until = Some(now);
         }
+    }
+
+    /// Ends the tasks that the master has dropped. It sends no message about them to a scheduler that is away.
+    pub fn see_dropped(&mut self, snapshot: &Snapshot) {
+        let now = self.now;
+        let is_dropped = |id: &TaskId, task: &Task| {
+            !task.has_arrived && task.ended.is_none() && {
+                let mut all = snapshot.frameworks.registered().values();
+                all.any(|it| {
+                    it.task(id)
+                        .is_some_and(|it| it.state() == TaskState::TaskDropped)
+                })
+            }
+        };
+        self.change(is_dropped, |it| it.end(now));
     }
 
     pub fn apply(&mut self, event: &Event) {
@@ -647,7 +651,18 @@ impl Truth {
                 };
                 self.copies.insert(to.clone(), copy);
             }
-            Fact::Copied(id) => self.advance_copy(id, CopyStage::Whole),
+            Fact::Filled(id, origin) => {
+                self.filled.insert(id.clone());
+                if self.copies.get(id).is_some_and(|it| it.from == *origin) {
+                    self.advance_copy(id, CopyStage::Whole);
+                }
+            }
+            Fact::GivenUp(id) => {
+                (self.volumes.get_mut(id).into_iter()).for_each(|it| it.is_given_up = true)
+            }
+            Fact::Chosen(id) => {
+                (self.volumes.get_mut(id).into_iter()).for_each(|it| it.chosen = Some(now))
+            }
             Fact::Moved(id) => self.advance_copy(id, CopyStage::Confirmed),
             Fact::Sent(launch) => self.add(launch),
             Fact::KillSent(task) => {
@@ -704,7 +719,7 @@ impl Truth {
                 self.change(|_, it| it.launch.agent_id == *id, |it| it.lose(now));
                 let agent = self.agent_ids.get(id).copied();
                 for volume in self.volumes.values_mut() {
-                    volume.is_given_up |= Some(volume.agent) == agent;
+                    volume.is_on_gone_agent |= Some(volume.agent) == agent;
                 }
                 self.disturb(now);
             }
@@ -716,7 +731,6 @@ impl Truth {
                 self.change(|_, it| it.launch.agent == *agent, |it| it.lose(now))
             }
             Fact::Broken(agent, lasts) => self.agents[*agent].broken_until = now + *lasts,
-            Fact::TookOver => self.leaders += usize::from(self.restored.is_some()),
             Fact::ClockStepped => self.has_clock_stepped = true,
             Fact::Disturbed | Fact::FailedWrite => self.disturb(now),
             Fact::SlowWrite(took) => self.extend_disturbance(now.saturating_sub(*took), now + LAG),
@@ -777,6 +791,12 @@ impl Truth {
         }
         for id in launch.volumes() {
             let is_shared = launch.shared.contains(id);
+            // The IDs of an instance's tasks differ only in their last part. A job has one instance at a time.
+            let name = match (id.split_once(".volume-"), launch.run) {
+                (Some((name, _)), _) => name,
+                (None, Some(_)) => &self.plan.name(launch.program.workload),
+                (None, None) => launch.task.as_str().rsplit_once('.').unwrap_or_default().0,
+            };
             let volume = self.volumes.entry(id.clone()).or_insert(Volume {
                 workload: if is_shared {
                     BACKUP
@@ -788,10 +808,13 @@ impl Truth {
                 last_sent: now,
                 has_data: false,
                 is_deleted: false,
+                name: name.to_owned(),
+                is_on_gone_agent: false,
                 is_given_up: false,
+                chosen: None,
                 stop_asked: None,
             });
-            volume.last_sent = now;
+            (volume.last_sent, volume.is_given_up) = (now, false);
         }
         let earlier = self.tasks.get(&launch.task).and_then(|it| it.started);
         let task = Task {

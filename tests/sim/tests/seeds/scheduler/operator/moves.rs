@@ -1,4 +1,4 @@
-//! Moves volumes as `mesos volumes move` does. Simulated volumes have no files, so a copy only takes time.
+//! Moves volumes as `mesos volumes move` does.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,6 +10,7 @@ use tokio::time::sleep;
 use super::{Operator, PAUSE, Reply, request};
 use crate::scheduler::facts::Fact;
 use crate::scheduler::plan::MoveEnd;
+use crate::scheduler::rules::Rules;
 
 /// Number of times that the operator asks whether a step has had its effect.
 const STEP_ATTEMPTS: u32 = 15;
@@ -56,8 +57,10 @@ impl Operator {
     }
 
     pub(super) fn has_lost_an_agent(&self) -> bool {
-        let observer = &self.scene.observer;
-        observer.with_rules(|it| it.truth.agent_ids.keys().any(|id| it.truth.is_former(id)))
+        self.scene.observer.with_rules(|Rules { truth, .. }| {
+            truth.agent_ids.keys().any(|id| truth.is_former(id))
+                || truth.volumes.values().any(|it| it.is_given_up)
+        })
     }
 
     async fn move_to(
@@ -70,17 +73,24 @@ impl Operator {
         let path = format!("/v1/volumes/{from}/move");
         let begun = self.call("POST", format!("{path}?to={to}")).await?;
         let id = begun["id"].as_str()?;
-        let copies = self.stop_for_copy(&path, id, from).await;
-        if let Some(copies) = &copies {
-            for (from, to) in copies {
+        let mut copies = self.stop_for_copy(&path, id, from).await;
+        if let Some(pairs) = copies.clone() {
+            for (from, to) in &pairs {
                 self.note(Fact::Copying(from.clone(), to.clone()));
             }
             sleep(copy_time).await;
+            for (from, to) in &pairs {
+                if copies.is_some()
+                    && matches!(end, MoveEnd::Finish)
+                    && self.copy(from, to).await.is_none()
+                {
+                    copies = None;
+                }
+            }
         }
         match (copies, end) {
             (Some(_), MoveEnd::Leave) => self.note_success("LeaveMove"),
             (Some(copies), MoveEnd::Finish) => {
-                self.note_each(copies.values(), Fact::Copied);
                 if self.insist("POST", format!("{path}/finish?id={id}")).await == 200 {
                     self.note_each(copies.values(), Fact::Moved);
                     self.note_success("FinishMove");
@@ -127,7 +137,11 @@ impl Operator {
         self.await_move(path, is_stopped).await.map(|_| copies)
     }
 
-    async fn await_move(&mut self, path: &str, is_ready: impl Fn(&Value) -> bool) -> Option<Value> {
+    pub(super) async fn await_move(
+        &mut self,
+        path: &str,
+        is_ready: impl Fn(&Value) -> bool,
+    ) -> Option<Value> {
         for _ in 0..STEP_ATTEMPTS {
             match self.call("GET", path.to_owned()).await {
                 Some(status) if is_ready(&status) => return Some(status),
@@ -138,7 +152,7 @@ impl Operator {
     }
 
     /// Sends a request until a scheduler answers it, and returns the status.
-    async fn insist(&mut self, method: &'static str, path: String) -> u16 {
+    pub(super) async fn insist(&mut self, method: &'static str, path: String) -> u16 {
         loop {
             match self.send(request(method, path.clone())).await {
                 Reply::Answered(status, _) => return status,

@@ -122,8 +122,7 @@ impl Operator {
         let status = self.call("GET", format!("/v1/workloads/{name}")).await?;
         let advice = status["advice"].as_str()?;
         if advice.contains(&format!("will not return, `mesos abandon {name}`")) {
-            self.call("POST", format!("/v1/abandon/{name}")).await?;
-            self.note_success("Abandon");
+            self.abandon(name).await?;
         }
         Some(())
     }
@@ -131,6 +130,7 @@ impl Operator {
     /// Adopts the unknown volume that a service's status advises to use, if any.
     pub(super) async fn adopt_volume(&mut self, name: &str, advice: &str) -> Option<()> {
         let (id, _) = advice.split_once(" --volume=")?.1.split_once('`')?;
+        self.note(Fact::Chosen(id.to_owned()));
         let mut adopt = request("POST", format!("/v1/adopt/{name}"));
         adopt.body = json!(Adoption::Volumes(vec![id.into()]));
         let reply = self.send(adopt).await;

@@ -13,21 +13,21 @@ use crate::scheduler::workloads::{self, Checks, Form, Job, Layout, Program, Trig
 /// The service with one instance, which must never run twice on its volume.
 pub const DATABASE: usize = 0;
 /// The service whose versions gain and lose volumes.
-const WEB: usize = 1;
+pub(super) const WEB: usize = 1;
 /// The job, which connects all volumes. It is only removed with its group, so its removal stands for that of the volumes.
 pub const BACKUP: usize = 2;
 
 impl Plan {
     pub fn with_group_volumes(seed: u64) -> Self {
         let rng = &mut StdRng::seed_from_u64(seed ^ 0x766f_6c75_6d65_0000);
-        let sharer = |checks| Workload::Service(service(Form::Short, Layout::Volumes, checks));
+        let consumer = |checks| Workload::Service(service(Form::Short, Layout::Volumes, checks));
         let backup = Workload::Job(Job {
             trigger: choose(rng, &[Trigger::Manual, Trigger::Periodic]),
             retries: choose(rng, &[0, 2]),
             resumes: false,
         });
         let mut plan = Self {
-            workloads: vec![sharer(Checks::Agent), sharer(Checks::None), backup],
+            workloads: vec![consumer(Checks::Agent), consumer(Checks::None), backup],
             has_group_volumes: true,
             late_actions: Vec::new(),
             late_faults: Vec::new(),
@@ -36,10 +36,10 @@ impl Plan {
             ..Self::new(seed)
         };
         (plan.cluster.faults, plan.cluster.chores) = (Vec::new(), Vec::new());
-        plan.actions = vec![(Duration::ZERO, plan.deploy_sharers(rng))];
+        plan.actions = vec![(Duration::ZERO, plan.deploy_consumers(rng))];
         for _ in 0..rng.random_range(2..=6) {
             let mut at = millis(rng, DEPLOYED, plan.end_millis());
-            for action in plan.change_sharers(rng) {
+            for action in plan.change_consumers(rng) {
                 plan.actions.push((at, action));
                 at += millis(rng, 0, 8_000);
             }
@@ -66,12 +66,12 @@ impl Plan {
         plan
     }
 
-    fn deploy_sharers(&self, rng: &mut StdRng) -> Action {
+    fn deploy_consumers(&self, rng: &mut StdRng) -> Action {
         let all = (0..=BACKUP).map(|it| self.some_deployment(it, 0.0, rng));
         Action::Deploy(all.collect())
     }
 
-    fn change_sharers(&self, rng: &mut StdRng) -> Vec<Action> {
+    fn change_consumers(&self, rng: &mut StdRng) -> Vec<Action> {
         let one = choose(rng, &[DATABASE, WEB]);
         let deploy = Action::Deploy(vec![self.some_deployment(one, 0.25, rng)]);
         let end = [
@@ -86,30 +86,38 @@ impl Plan {
             4 => vec![deploy, Action::Rollback(one)],
             5 => vec![Action::Remove(one)],
             6 => vec![Action::Remove(one), deploy],
-            7 => vec![Action::RemoveGroup, self.deploy_sharers(rng)],
+            7 => vec![Action::RemoveGroup, self.deploy_consumers(rng)],
             8 => vec![Action::Drain(self.some_agent(rng), millis(rng, 0, 10_000))],
             9 => vec![Action::Trigger(BACKUP)],
             _ => vec![deploy],
         }
     }
 
-    pub const fn is_sharer(&self, workload: usize) -> bool {
+    pub const fn is_consumer(&self, workload: usize) -> bool {
         self.has_group_volumes && workload <= BACKUP
     }
 
-    /// Returns a workload's name. The sharers are all in the group of the first.
+    /// Returns a workload's group. The consumers are all in that of the first.
+    pub fn group(&self, workload: usize) -> String {
+        workloads::group(if self.is_consumer(workload) {
+            0
+        } else {
+            workload
+        })
+    }
+
     pub fn name(&self, workload: usize) -> String {
-        if self.is_sharer(workload) {
-            format!("{}/sharer{workload}", workloads::group(0))
+        if self.is_consumer(workload) {
+            format!("{}/consumer{workload}", self.group(workload))
         } else {
             workloads::name(workload)
         }
     }
 
-    /// Gives the definition of a sharer its name and its volumes.
+    /// Gives the definition of a consumer its name and its volumes.
     pub fn add_group_volumes(&self, program: Program, mut definition: Value) -> Value {
         let names: &[_] = match program.workload {
-            other if !self.is_sharer(other) => return definition,
+            other if !self.is_consumer(other) => return definition,
             DATABASE => &["a"],
             WEB if program.generation.is_multiple_of(2) => &["b"],
             _ => &["a", "b", "c"],
@@ -122,6 +130,9 @@ impl Plan {
             "service"
         };
         definition[kind] = json!(self.name(program.workload));
+        if let Some(after) = definition.get_mut("after") {
+            *after = json!(self.name(DATABASE));
+        }
         definition["volumes"] = names.iter().map(volume).collect();
         definition
     }

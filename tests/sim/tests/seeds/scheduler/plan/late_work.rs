@@ -61,7 +61,7 @@ impl Plan {
     }
 
     /// Adds faults that begin before or after the restore, and may last into the adoption.
-    fn add_late_faults(&mut self, rng: &mut StdRng) {
+    pub(super) fn add_late_faults(&mut self, rng: &mut StdRng) {
         let half = LATE_FAULTS_MILLIS / 2;
         self.late_actions
             .push(Action::StartFaults(millis(rng, 0, half)));
@@ -74,13 +74,6 @@ impl Plan {
             let kind = self.some_fault_of_daemons(rng);
             self.late_faults.push(Fault { at, lasts, kind });
         }
-    }
-
-    /// Returns whether the restore is one that the scheduler has to notice by itself.
-    pub fn has_put_back(&self) -> bool {
-        self.late_actions
-            .iter()
-            .any(|it| matches!(it, Action::PutBack))
     }
 
     /// Returns whether the late work has a restore.

@@ -63,7 +63,7 @@ impl Plan {
         self.rivals.iter().any(|it| it.shares_quota)
     }
 
-    fn some_rival(&self, rng: &mut StdRng) -> Rival {
+    pub(super) fn some_rival(&self, rng: &mut StdRng) -> Rival {
         let (cpus, seconds) = (choose(rng, &[1, 2, 3]), choose(rng, &[8, 45, 45]));
         let rounds = if seconds < 10 { 3 } else { 1 };
         let count = self.cluster.agents.len() * (CPUS / cpus) as usize * rounds + 2;

@@ -64,7 +64,7 @@ impl Rule for Data {
                         "a lasting trouble may hide the volume",
                     ),
                     (
-                        is_due && volume.is_given_up,
+                        is_due && volume.is_on_gone_agent,
                         "the agent of a volume to delete is gone",
                     ),
                 ];
@@ -72,23 +72,18 @@ impl Rule for Data {
                     return Some(format!("{id} is not deleted, as was asked"));
                 }
                 let is_left = truth.count(volume.workload).is_none()
-                    || truth.plan.is_sharer(volume.workload)
+                    || truth.plan.is_consumer(volume.workload)
                     || volume.is_given_up
+                    || volume.is_on_gone_agent
                     || truth.is_old_copy(id);
                 let mut users = truth.tasks.values().filter(|it| it.launch.mounts(id));
                 let is_used = users.clone().any(Task::runs);
                 let is_listed = report.volumes.to_string().contains(id);
                 let is_forgotten = users.all(|it| truth.is_forgotten(it));
-                let excuses = [
-                    (
-                        is_forgotten && volume.is_given_up,
-                        "only a lost state knew the volume, and its agent is gone",
-                    ),
-                    (
-                        is_forgotten && truth.is_put_back_invisible(),
-                        "no task reveals that an older file was put back",
-                    ),
-                ];
+                let excuses = [(
+                    is_forgotten && volume.is_on_gone_agent,
+                    "only a lost state knew the volume, and its agent is gone",
+                )];
                 (expectation.despite.is_none()
                     && is_left
                     && !is_used

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{REPORTED_TOO_LATE, Rule};
+use super::Rule;
 use crate::events::Event;
 use crate::scheduler::facts::{Change, Fact};
 use crate::scheduler::truth::{LAG, Task, Truth};
@@ -90,7 +90,6 @@ pub(super) fn is_groundless(
             "the stop may follow an earlier drain",
         ),
         (is_surplus, "the scheduler may have seen a surplus"),
-        (truth.is_reported_too_late(victim), REPORTED_TOO_LATE),
     ];
     truth.violates(rule, true, &[&common, excuses].concat())
 }

@@ -25,7 +25,7 @@ pub const EXCUSES: &[ExcuseCeiling] = &[
     ("once", "two runs may have the same due time", 0.4),
     ("order", "a later request may have ended the wait", 1.2),
     ("places", "a removal has ended the reservations", 0.2),
-    ("places", "the sharer on another copy was out of reach, or unknown", 0.3),
+    ("places", "the consumer on another copy was out of reach, or unknown", 0.3),
     ("preemption", "a later change may have cancelled the launch", 1.1),
     ("requests", "the loss of a listed task may be unknown", 0.2),
     ("requests", "the task or the proxy may be too new", 2.1),

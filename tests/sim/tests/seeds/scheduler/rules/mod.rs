@@ -12,6 +12,7 @@ mod excuses;
 mod gates;
 mod moves;
 mod names;
+mod newest;
 mod once;
 mod order;
 mod places;
@@ -52,20 +53,20 @@ use crate::events::{Event, Request};
 /// Time between two looks at the whole cluster.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
-const REPORTED_TOO_LATE: &str = "an older file was put back, and the task was reported too late";
 const LASTING_TROUBLE: &str = "a lasting trouble may hold it up";
 
 const REQUESTS: Ceiling = ("requests", 69.0);
 
 /// The percentage of its cases that each rule may leave unjudged, a little above that of a long run. Of those, it may
 /// forgive only what [`EXCUSES`] allows.
-pub const CEILINGS: [Ceiling; 13] = [
+pub const CEILINGS: [Ceiling; 14] = [
     ("capacity", 48.0),
     ("changes", 1.0),
     ("clocks", 61.0),
     ("data", 14.0),
     ("doubt", 2.0),
     ("gates", 4.0),
+    ("newest", 0.0),
     ("once", 4.0),
     ("places", 2.0),
     REQUESTS,
@@ -85,9 +86,10 @@ pub const CEILINGS_WITH_RESUMING: [Ceiling; 1] = [("resume", 2.0)];
 pub const CEILINGS_WITH_MOVES: [Ceiling; 1] = [("moves", 2.0)];
 
 /// The same for the rules that judge the copies of a group's volumes.
-pub const CEILINGS_WITH_GROUP_VOLUMES: [Ceiling; 4] = [
+pub const CEILINGS_WITH_GROUP_VOLUMES: [Ceiling; 5] = [
     ("data", 14.0),
     ("moves", 2.0),
+    ("newest", 0.0),
     ("once", 4.0),
     ("places", 2.0),
 ];
@@ -179,6 +181,7 @@ impl Rules {
                 Box::new(capacity::Capacity),
                 Box::new(doubt::Doubt::default()),
                 Box::new(data::Data),
+                Box::new(newest::Newest),
                 Box::new(once::Once),
                 Box::new(resume::Resume),
                 Box::new(moves::Moves),
@@ -216,6 +219,10 @@ impl Rules {
         }
         self.next_look = at + LOOK_INTERVAL;
         self.truth.end_excuses();
+        sight
+            .snapshot
+            .into_iter()
+            .for_each(|it| self.truth.see_dropped(it));
         let all = self.all.iter_mut();
         all.filter_map(|it| Some((it.name(), it.look(&self.truth)?)))
             .collect()

@@ -34,6 +34,17 @@ impl Rule for Moves {
                     .then_some(user)??;
                 Some(format!("{} runs, and is called stopped", user.launch.task))
             }
+            Event::Fact(Fact::Filled(id, _)) => {
+                let user = truth
+                    .tasks
+                    .values()
+                    .find(|it| it.runs() && it.launch.mounts(id));
+                truth.count_judged("moves");
+                Some(format!(
+                    "{id} got an archive's data while {} runs on it",
+                    user?.launch.task
+                ))
+            }
             Event::VolumeDeleted(_, id) => {
                 let copy = truth.copies.get(id)?;
                 truth.count_judged("moves");

@@ -16,7 +16,6 @@ use super::{Expectation, LASTING_TROUBLE, Report, Rule};
 use crate::events::Event;
 use crate::scheduler::facts::Fact;
 use crate::scheduler::truth::{Task, Truth};
-use crate::scheduler::workloads;
 
 const NEVER_JOINED: &str = "a real agent would not have started the task";
 
@@ -25,7 +24,7 @@ pub struct Names {
     /// The present lists, by agent and workload.
     lists: BTreeMap<(usize, usize), List>,
     /// The first address of each service and of each task.
-    services: BTreeMap<usize, Ipv4Addr>,
+    services: BTreeMap<(usize, String), Ipv4Addr>,
     tasks: BTreeMap<TaskId, Ipv4Addr>,
     /// Each agent with the tasks that its lists have ever had.
     listed: BTreeSet<(usize, String)>,
@@ -99,9 +98,13 @@ impl Names {
         let is_here = |id: &str| {
             let assigned = truth.assigned.get(&TaskId::from(id));
             assigned.is_some_and(|(id, _)| truth.agent_ids.get(id) == Some(&agent))
+                // A state from before a move has its tasks where they ran.
+                || (truth.restored.is_some() && truth.tasks.get(id).is_some_and(|it| it.launch.agent == agent))
         };
         let mut members = list.machines.values().flat_map(|it| it.members.keys());
-        let has_unlisted = (truth.tasks_of(workload))
+        let group = truth.plan.group(workload);
+        let has_unlisted = (truth.tasks.values())
+            .filter(|it| truth.plan.group(it.workload()) == group)
             .any(|it| it.launch.agent == agent && self.never_joined(it, truth));
         if !members.any(|it| is_here(it.as_str()))
             && truth.violates("names", true, &[(has_unlisted, NEVER_JOINED)])
@@ -110,11 +113,14 @@ impl Names {
                 "agent {agent} has no member of w{workload}, and has got its list"
             ));
         }
-        for service in list.services.values() {
-            let first = *self.services.entry(workload).or_insert(service.address);
+        for (name, service) in &list.services {
+            let first = *self
+                .services
+                .entry((workload, name.to_string()))
+                .or_insert(service.address);
             if first != service.address {
                 return Some(format!(
-                    "w{workload} has moved from {first} to {}",
+                    "{name} has moved from {first} to {}",
                     service.address
                 ));
             }
@@ -146,16 +152,17 @@ impl Names {
         list: Option<&List>,
         truth: &Truth,
     ) -> Option<String> {
-        let mut all = 0..truth.wishes.len();
-        let workload = all.find(|it| workloads::group(*it) == group.as_str())?;
-        let broken = list.and_then(|it| self.check_list(agent, workload, it, truth));
+        let all = || (0..truth.wishes.len()).filter(|it| truth.plan.group(*it) == group.as_str());
+        let broken = all().find_map(|workload| self.check_list(agent, workload, list?, truth));
         for machine in list.iter().flat_map(|it| it.machines.values()) {
             let members = machine.members.keys();
             (self.listed).extend(members.map(|it| (agent, it.as_str().to_owned())));
         }
-        self.lists.remove(&(agent, workload));
-        self.lists
-            .extend(list.map(|it| ((agent, workload), it.clone())));
+        for workload in all() {
+            self.lists.remove(&(agent, workload));
+            self.lists
+                .extend(list.map(|it| ((agent, workload), it.clone())));
+        }
         broken
     }
 

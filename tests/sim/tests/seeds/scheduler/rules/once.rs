@@ -36,26 +36,16 @@ impl Rule for Once {
                 let other = running
                     .iter()
                     .find(|it| !is_vouched_for(it) && !is_vouched_for(task));
-                // The manual names this limit of an older file.
-                let is_unseen = |it: &&&Task| {
-                    truth.plan.has_put_back() && truth.is_forgotten(it) && it.lost.is_some()
-                };
-                let excuses = [
-                    (
-                        !running.is_empty() && other.is_none(),
-                        "the operator has marked a singleton's agent as gone",
-                    ),
-                    (
-                        other.as_ref().is_some_and(is_unseen),
-                        "an older file was put back while a singleton's agent was unreachable",
-                    ),
-                ];
+                let excuses = [(
+                    !running.is_empty() && other.is_none(),
+                    "the operator has marked a singleton's agent as gone",
+                )];
                 let other = truth
                     .violates("once", !running.is_empty(), &excuses)
                     .then_some(other)??;
                 Some(format!("{id} has started while {} runs", other.launch.task))
             }
-            Workload::Service(_) if truth.plan.is_sharer(workload) && workload == DATABASE => {
+            Workload::Service(_) if truth.plan.is_consumer(workload) && workload == DATABASE => {
                 let is_beside = |it: &&Task| {
                     it.launch.task != *id && it.runs() && it.launch.shared == task.launch.shared
                 };

@@ -1,7 +1,7 @@
 //! An instance with a volume keeps its place: its CPUs and memory are reserved, so it returns in a
 //! full cluster. It gets an empty volume only if the service has none with data to spare, whichever
 //! ID their agents have now. The same holds for a job, which reserves only its volume.
-//! The sharers of a group's volume keep their places, too, and get no empty copy while one with data is kept.
+//! The consumers of a group's volume keep their places, too, and get no empty copy while one with data is kept.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,8 +15,6 @@ use crate::scheduler::facts::Fact;
 use crate::scheduler::plan::{BACKUP, Lasting};
 use crate::scheduler::truth::{Task, Truth};
 use crate::scheduler::workloads::{Flaw, Layout};
-
-const PUT_BACK: &str = "no task reveals that an older file was put back";
 
 #[derive(Default)]
 pub struct Places {
@@ -39,7 +37,10 @@ fn kept_volumes(workload: usize, truth: &Truth) -> impl Iterator<Item = &String>
 /// Returns whether a launch is the first on an empty volume. `moves.rs` judges the launches on copies.
 fn is_new(id: &str, truth: &Truth) -> bool {
     let volume = &truth.volumes[id];
-    volume.first_sent == truth.now && !volume.has_data && !truth.copies.contains_key(id)
+    volume.first_sent == truth.now
+        && !volume.has_data
+        && !truth.copies.contains_key(id)
+        && !truth.filled.contains(id)
 }
 
 /// Returns another copy of a group's volume that the scheduler knows to be in use.
@@ -58,7 +59,7 @@ fn other_copy_in_use<'a>(name: &str, id: &str, truth: &'a Truth) -> Option<&'a S
             let copy = task.launch.shared.iter().find(is_other)?;
             let excuses = [(
                 !is_known(task),
-                "the sharer on another copy was out of reach, or unknown",
+                "the consumer on another copy was out of reach, or unknown",
             )];
             truth.violates("places", true, &excuses).then_some(copy)
         })
@@ -67,20 +68,20 @@ fn other_copy_in_use<'a>(name: &str, id: &str, truth: &'a Truth) -> Option<&'a S
 fn check_shared(task: &TaskId, id: &str, truth: &Truth) -> Option<String> {
     let (name, _) = id.split_once(".volume-")?;
     if let Some(other) = other_copy_in_use(name, id, truth) {
-        return Some(format!("{task} gets {id}, while a sharer runs on {other}"));
+        return Some(format!(
+            "{task} gets {id}, while a consumer runs on {other}"
+        ));
     }
     let mut kept = kept_volumes(BACKUP, truth);
     let other = kept.find(|it| it.starts_with(name) && is_new(id, truth));
-    let excuses = [(other.is_some() && truth.is_put_back_invisible(), PUT_BACK)];
-    let other = truth
-        .violates("places", other.is_some(), &excuses)
-        .then_some(other)??;
+    truth.count_judged("places");
+    let other = other?;
     Some(format!("{task} gets the empty {id}, despite {other}"))
 }
 
 /// Returns the number of a service's instances that should have a place.
 fn kept_places(workload: usize, truth: &Truth) -> usize {
-    if !truth.plan.is_sharer(workload) {
+    if !truth.plan.is_consumer(workload) {
         return kept_volumes(workload, truth).count();
     }
     count_instances(truth.tasks_of(workload).filter(|it| it.started.is_some()))
@@ -131,13 +132,7 @@ impl Rule for Places {
         let (is_new, kept) = (is_new(id, truth), kept_volumes(workload, truth).count());
         let is_needless = |count: usize| is_new && count > 0 && kept >= count;
         let is_late = !is_needless(count) && truth.count(workload).is_some_and(is_needless);
-        let excuses = [
-            (is_late, "the launch may follow an earlier count"),
-            (
-                is_needless(count) && truth.is_put_back_invisible(),
-                PUT_BACK,
-            ),
-        ];
+        let excuses = [(is_late, "the launch may follow an earlier count")];
         truth
             .violates("places", is_needless(count), &excuses)
             .then(|| format!("{task} gets the empty {id}, despite {:?}", truth.volumes))
@@ -162,8 +157,8 @@ fn check_return(workload: usize, since: Duration, truth: &Truth) -> Option<Strin
             "a removal has ended the reservations",
         ),
         (
-            truth.plan.is_sharer(workload) && truth.volumes.values().any(|it| it.is_given_up),
-            "the sharers have left their places with a volume that was given up",
+            truth.plan.is_consumer(workload) && truth.volumes.values().any(|it| it.is_given_up),
+            "the consumers have left their places with a volume that was given up",
         ),
     ];
     // A program that hangs or crashes never serves, and the job before its repair may find no room.

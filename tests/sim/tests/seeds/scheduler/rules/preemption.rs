@@ -69,6 +69,8 @@ impl Rule for Preemption {
             Event::Accepted(_, _, tasks, _) if tasks.iter().any(|it| !is_rival(it.0.as_str())) => {
                 self.unused.clear()
             }
+            // A move makes room for the volumes and reservations on its destination.
+            Event::Requested(Some(_), request) if request.creates.is_some() => self.unused.clear(),
             Event::Said {
                 task,
                 state: TaskState::TaskFinished,

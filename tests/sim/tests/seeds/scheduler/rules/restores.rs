@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{REPORTED_TOO_LATE, Rule};
+use super::Rule;
 use crate::events::Event;
 use crate::scheduler::facts::{Fact, Launch};
 use crate::scheduler::truth::{Task, Truth, Wish};
@@ -41,7 +41,6 @@ impl Restores {
             || truth.tasks_of(workload).filter(is_alike).count() < truth.count(workload)?;
         let excuses = [
             (victim.lost.is_some(), OUT_OF_REACH),
-            (truth.is_reported_too_late(victim), REPORTED_TOO_LATE),
             (
                 is_replaced(victim, truth),
                 "a rollout may replace the task after its adoption",
@@ -150,13 +149,8 @@ impl Rule for Restores {
             }
             Event::Fact(Fact::KillSent(id)) => Self::check_stop(&truth.tasks[id], truth),
             Event::Fact(Fact::Sent(launch)) if truth.tasks[&launch.task].reuses_id => {
-                let excuses = [(
-                    truth.is_put_back_invisible(),
-                    "no task reveals that an older file was put back",
-                )];
-                truth
-                    .violates("restores", true, &excuses)
-                    .then(|| format!("the lost state has used the ID {}", launch.task))
+                truth.count_judged("restores");
+                Some(format!("the lost state has used the ID {}", launch.task))
             }
             Event::Fact(Fact::Sent(launch)) => self.check_launch(launch, truth),
             _ => None,

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::Rule;
-use crate::scheduler::facts::Change;
+use crate::events::Event;
+use crate::scheduler::facts::{Change, Fact};
 use crate::scheduler::rivals::Manner;
 use crate::scheduler::truth::{LAG, Truth};
 use crate::scheduler::workloads::{Flaw, Layout};
@@ -13,9 +14,14 @@ use crate::scheduler::workloads::{Flaw, Layout};
 /// Time within which a launch gets room that no task has, or only a preemptible one. It includes a backoff.
 const SOON: Duration = LAG.saturating_add(Duration::from_secs(10));
 
+/// Time after which the scheduler calls off a move whose client is silent.
+const MOVE_LEASE: Duration = Duration::from_secs(60);
+
 #[derive(Default)]
 pub struct Room {
     spells: BTreeMap<usize, Spell>,
+    /// Time until which a move keeps its instances stopped, unless the operator ends it earlier.
+    stopped_until: Duration,
 }
 
 /// A time in which a workload gets no request and no launch, and either lacks a task or doesn't.
@@ -101,6 +107,18 @@ impl Rule for Room {
         "room"
     }
 
+    fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
+        match event {
+            Event::Fact(Fact::StopAsked(_)) => self.stopped_until = truth.now + MOVE_LEASE,
+            Event::Fact(Fact::Answered {
+                action: "FinishMove" | "CancelMove",
+                ..
+            }) => self.stopped_until = truth.now,
+            _ => {}
+        }
+        None
+    }
+
     fn look(&mut self, truth: &Truth) -> Option<String> {
         truth.plan.rivals.first()?;
         (0..truth.wishes.len()).find_map(|workload| {
@@ -108,7 +126,8 @@ impl Rule for Room {
                 truth.wishes[workload].len(),
                 truth.tasks_of(workload).count(),
             );
-            let is_short = is_short(workload, truth) == Some(true);
+            let is_short =
+                is_short(workload, truth) == Some(true) && truth.now >= self.stopped_until;
             let last = self.spells.get(&workload);
             if last.is_some_and(|it| (it.progress, it.is_short) == (progress, is_short)) {
                 return None;
