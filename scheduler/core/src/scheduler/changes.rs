@@ -54,7 +54,7 @@ pub(crate) enum Changed {
     VolumesNeedOffers,
     /// A volume of this group, or one of its consumers.
     GroupVolumes(Name),
-    /// What agents have said about their copies.
+    /// The answers of agents about their copies.
     Descriptions,
     /// The proxies or their lists.
     Proxies,

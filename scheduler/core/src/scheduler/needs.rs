@@ -19,7 +19,6 @@ impl Needs<'_> {
     /// Returns whether to poll the master for its agents and quotas.
     pub(super) fn agent_list(&self, plans: &PlanQueue) -> bool {
         let is_useful = self.agents.has_drains()
-            || self.descriptions.wants_list()
             || !self.store.volumes_without_disks().is_empty()
             || self.store.awaits_destination();
         plans.watches_cluster()
@@ -27,6 +26,11 @@ impl Needs<'_> {
             || self.watches_agents()
             || self.agents.are_ports_wanted()
             || (is_useful && self.agents.list_state() != ListState::Refused)
+    }
+
+    /// Returns whether to ask for the agents once, to look for copies that the state doesn't have.
+    pub(super) fn survey(&self) -> bool {
+        self.descriptions.wants_list() && self.agents.list_state() != ListState::Refused
     }
 
     /// Returns whether offers are needed for other things than launches: for volumes, or in place of the list of agents.

@@ -42,6 +42,11 @@ impl Scheduler {
         if self.session.is_subscribed() {
             if self.needs().agent_list(&self.plan_queue) {
                 self.agents.request_list(turn);
+            } else {
+                self.agents.end_survey(turn.now);
+                if self.needs().survey() {
+                    self.agents.request_survey(turn);
+                }
             }
             let (needs_all, idle_roles) = (self.needs().all_offers(), self.idle_roles());
             let call = self.launch_queue.request_offers(needs_all, idle_roles);

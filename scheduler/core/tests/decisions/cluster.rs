@@ -185,6 +185,8 @@ impl Cluster {
         };
         (0..agents).for_each(|_| cluster.add_agent());
         cluster.step();
+        // The first list of agents must not arrive after a test has given them zones or addresses.
+        cluster.step();
         cluster
     }
 
@@ -426,11 +428,6 @@ impl Cluster {
 
     fn is_present(&self, agent: &str) -> bool {
         !self.away.contains(agent) && !self.unreachable.contains(agent)
-    }
-
-    /// Waits for the scheduler's next list of agents, which shows what a test has changed about them.
-    pub(crate) fn await_list(&mut self) {
-        self.pass(61);
     }
 
     fn address(&self, agent: &str) -> Option<SocketAddr> {

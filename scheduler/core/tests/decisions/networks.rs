@@ -20,7 +20,6 @@ pub(crate) fn cluster(agents: usize) -> Cluster {
     let mut cluster = Cluster::new(agents);
     let addresses = cluster.free.keys().map(|it| address(it));
     cluster.routers = addresses.map(|it| (it, Router::default())).collect();
-    cluster.await_list();
     cluster
 }
 

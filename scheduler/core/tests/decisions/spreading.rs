@@ -11,7 +11,6 @@ fn zoned(zones: &str) -> Cluster {
     let mut cluster = Cluster::new(zones.len());
     let ids = cluster.free.keys().cloned();
     cluster.zones = ids.zip(zones.chars().map(String::from)).collect();
-    cluster.await_list();
     cluster
 }
 

@@ -41,7 +41,8 @@ impl VolumeMover<'_> {
                 "persistent volumes need a scheduler with a --role",
             ));
         }
-        let is_old = self.agents.listed() + MAX_LIST_AGE < turn.now;
+        let is_old = self.agents.list_state() == ListState::Pending
+            || self.agents.listed() + MAX_LIST_AGE < turn.now;
         if is_old && self.agents.list_state() != ListState::Refused {
             self.agents.request_list(turn);
             return Err(Refusal::Unavailable(

@@ -225,7 +225,7 @@ impl<'a> Launcher<'a> {
         let is_allowed =
             |name: Option<VolumeName>| match name.and_then(|it| self.store.volumes.get(&it)) {
                 Some(volume) => self.descriptions.allows(volume, self.store, self.agents),
-                None => self.descriptions.has_surveyed(self.agents),
+                None => self.descriptions.has_surveyed(),
             };
         own.chain(shared)
             .all(is_allowed)

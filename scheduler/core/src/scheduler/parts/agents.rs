@@ -36,6 +36,8 @@ pub(crate) struct Agents {
     /// The quotas that limit the scheduler's roles, including those of their ancestors.
     quotas: Vec<QuotaConfig>,
     list_state: ListState,
+    /// Whether the list was ever needed for more than a survey of copies.
+    was_polled: bool,
     /// Whether a request for the list is under way.
     is_listing: bool,
     /// Number of requests that have failed since the latest list.
@@ -182,11 +184,24 @@ impl Agents {
 
     /// Asks the master for the list as soon as the interval allows.
     pub(crate) fn request_list(&mut self, turn: &mut Turn<'_, '_>) {
+        self.was_polled = true;
+        self.request_survey(turn);
+    }
+
+    /// Does the same for a single look at the agents' copies.
+    pub(crate) fn request_survey(&mut self, turn: &mut Turn<'_, '_>) {
         if turn.now < self.next_list {
             turn.timers.set(Timer::ListAgents, self.next_list);
         } else if !self.is_listing {
             (self.is_listing, self.requested) = (true, turn.now);
             turn.effects.push(Effect::ListAgents);
+        }
+    }
+
+    /// Sets a list aside that only a survey has asked for. A later plan would take it for a recent one.
+    pub(crate) fn end_survey(&mut self, now: Timestamp) {
+        if !self.was_polled && self.list_state == ListState::Available {
+            (self.list_state, self.next_list) = (ListState::Pending, now);
         }
     }
 

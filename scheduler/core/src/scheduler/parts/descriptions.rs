@@ -36,6 +36,7 @@ pub(crate) struct Descriptions {
     strangers: BTreeMap<VolumeId, (AgentId, SocketAddr)>,
     /// Whether the master's list of agents is due, which shows such copies.
     wants_list: bool,
+    has_list: bool,
     changes: BTreeSet<Changed>,
 }
 
@@ -82,6 +83,7 @@ impl Descriptions {
     pub(crate) fn set_strangers<'a>(&mut self, found: impl Iterator<Item = (&'a str, &'a Agent)>) {
         self.strangers.clear();
         self.add_strangers(found);
+        self.has_list = true;
         if mem::take(&mut self.wants_list) {
             self.changes.insert(Changed::Descriptions);
         }
@@ -151,11 +153,11 @@ impl Descriptions {
     }
 
     /// Returns whether all copies within reach have told what they are, as far as they can.
-    pub(crate) fn has_surveyed(&self, agents: &Agents) -> bool {
+    pub(crate) fn has_surveyed(&self) -> bool {
         let is_heard = |(id, (_, address)): (_, &(_, _))| {
             self.stored(*address, id).is_some() || self.is_hopeless(*address)
         };
-        agents.list_state() != ListState::Pending && self.strangers.iter().all(is_heard)
+        self.has_list && self.strangers.iter().all(is_heard)
     }
 
     /// Returns whether a task may get the current copy of a volume.
@@ -164,10 +166,7 @@ impl Descriptions {
             _ if volume.name.is_placeholder() => true,
             Some(copy) if matches!(copy.state, CopyState::Outdated(_)) => false,
             Some(copy) if store.is_trusted(&copy.id) => true,
-            _ => {
-                self.has_surveyed(agents)
-                    && volume.kept().all(|it| !self.awaits(volume, it, agents))
-            }
+            _ => self.has_surveyed() && volume.kept().all(|it| !self.awaits(volume, it, agents)),
         }
     }
 
