@@ -43,11 +43,11 @@ macro_rules! planted {
 const BUGS: &[Planted] = planted![
     ignores_min_healthy at 5 with ["Short"] => "capacity",
     kills_after_one_failed_check at 98 with ["Scheduler", "Hiccup"] => "doubt",
-    forgets_its_instances at 58 with ["Service", "true)"] => "doubt",
+    stores_its_tasks_as_given_up at 58 with ["Service", "true)"] => "doubt",
     destroys_what_a_group_leaves_out at 21 with ["Retire"] => "data",
     replaces_an_unreachable_singleton at 12 with ["App, layout: Singleton", "Masters(\"agent"] => "once",
     forgets_its_runs at 16 with ["Job"] => "once",
-    acts_before_storing at 261 with ["Singleton"] => "once",
+    acts_before_storing at 79 with ["retries: 0", "writes [("] => "once",
     gives_no_reason at 18 with ["FullCluster"] => "waits",
     reserves_only_the_disk at 10 with ["Volumes"] => "places",
     ignores_zones at 39 with ["Short, layout: Zones"] => "spread",
@@ -57,17 +57,17 @@ const BUGS: &[Planted] = planted![
     skips_the_promotion at 28 with ["canary: 1"] => "gates",
     stops_an_old_instance_for_a_canary at 112 with ["canary: 1"] => "gates",
     retries_at_once at 8 with ["retries: 2", "Crashes"] => "clocks",
-    stores_no_minimum at 89 with ["writes [(", "min_healthy: 1.0"] => "capacity",
+    stores_no_minimum at 93 with ["writes [(", "min_healthy: 1.0"] => "capacity",
     stores_a_stop_as_a_wipe at 57 with ["Volumes", "writes [("] => "data",
     stores_too_many_cpus at 242 with ["writes [(", "late: [Scale"] => "waits",
     stores_no_volumes at 81 with ["Volumes", "writes [("] => "places",
     stores_one_place at 534 with ["layout: Anywhere", "late: [Rollback"] => "spread",
     stores_another_count at 70 with ["writes [(", "Anywhere"] => "changes",
-    stores_no_gates at 529 with ["canary: 1", "writes [("] => "gates",
+    stores_no_gates at 535 with ["canary: 1", "writes [("] => "gates",
     stores_no_retry_delay at 526 with ["retries: 2", "Crashes", "writes [("] => "clocks",
     stores_no_published_port at 255 with ["publish: Fixed", "writes [("] => "requests",
     stores_no_wait at 264 with ["after: Some", "writes [("] => "versions",
-    stores_a_later_launch at 4 with ["PutBack"] => "restores",
+    stores_later_tasks_as_given_up at 21 with ["Volumes", "Export"] => "restores",
 ];
 
 /// Sets a value in each definition that has it.
@@ -164,9 +164,24 @@ fn reserves_only_the_disk(seam: Seam<'_>, _: &mut Memory) -> Fate {
     Passes
 }
 
-fn forgets_its_instances(seam: Seam<'_>, _: &mut Memory) -> Fate {
+/// Returns a record that gives up the task of an instance's record, or a later one.
+fn given_up(write: &Write, later: u64) -> Option<Write> {
+    let record: Value = serde_json::from_slice(write.value.as_deref()?).ok()?;
+    let (instance, _) = record["task_id"].as_str()?.rsplit_once('.')?;
+    Some(Write {
+        key: format!(
+            "given-up/{instance}.{}",
+            record["launches"].as_u64()? + later
+        ),
+        value: Some(record["staged"].to_string().into_bytes()),
+    })
+}
+
+fn stores_its_tasks_as_given_up(seam: Seam<'_>, _: &mut Memory) -> Fate {
     if let Seam::Records(writes) = seam {
-        writes.retain(|it| !it.key.contains("@instance"));
+        for write in writes.iter_mut() {
+            *write = given_up(write, 0).unwrap_or_else(|| write.clone());
+        }
     }
     Passes
 }
@@ -256,10 +271,12 @@ fn stores_no_wait(seam: Seam<'_>, _: &mut Memory) -> Fate {
 }
 
 /// Makes each state look newer than all tasks.
-fn stores_a_later_launch(seam: Seam<'_>, _: &mut Memory) -> Fate {
-    misstore(seam, "/launched", |it| {
-        *it = json!(it.as_u64().map(|it| it + 86_400_000))
-    })
+fn stores_later_tasks_as_given_up(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    if let Seam::Records(writes) = seam {
+        let later: Vec<_> = writes.iter().filter_map(|it| given_up(it, 1)).collect();
+        writes.extend(later);
+    }
+    Passes
 }
 
 /// Confirms a write at once, and stores it with the next one.

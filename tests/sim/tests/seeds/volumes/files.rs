@@ -17,7 +17,7 @@ use crate::scheduler::Fact;
 /// The last bytes of a whole archive.
 const END: &str = "\nend";
 
-/// What imports and descriptions have left on a disk.
+/// The files that imports and descriptions have left on a disk.
 #[derive(Default)]
 pub(super) struct Files {
     folders: BTreeMap<PathBuf, Folder>,
