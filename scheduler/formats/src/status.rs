@@ -260,7 +260,7 @@ impl Status {
     }
 
     /// Summarizes all services and jobs, and the volumes of groups that nothing names. Commands look for those in this
-    /// list before they remove a group.
+    /// list before they remove a group, and those of release 1.13 expect the name `GROUP/NAME#volume`.
     pub fn all(state: &State, now: Timestamp) -> Vec<Self> {
         let left = state.left_volumes().map(|it| Self {
             name: format!("{}#volume", it.name),

@@ -130,7 +130,7 @@ fn current_of<'a>(stand_in: &Workload, holders: &[Holder<'a>]) -> Option<&'a Ins
     usable.rev().max_by_key(rank)
 }
 
-/// Returns the instance that has left an old copy, if only one can have. The copy had its time of creation.
+/// Finds the instance that a move took away from an old copy, by their equal time of creation. `None` if several match.
 fn moved_instance<'a>(old: &Holder<'_>, all: &[Holder<'a>]) -> Option<&'a Instance> {
     let mut moved = all.iter().filter(|it| {
         old.fields.is_old_copy
@@ -162,10 +162,7 @@ fn add_copies(
             launches: instance.launches,
         },
         _ if instance.goal == Goal::Wipe || volume.name.is_placeholder() => CopyState::Discarded,
-        _ if fields.is_old_copy => CopyState::Replaced(Successor {
-            generation: 1,
-            host: String::new(),
-        }),
+        _ if fields.is_old_copy => replaced(),
         _ => CopyState::Abandoned(None),
     };
     let is_discarded = state == CopyState::Discarded;
@@ -179,8 +176,7 @@ fn add_copies(
     }
 
     let moving = fields.volume_move.as_ref()?;
-    let goes_on = is_current && !is_discarded;
-    if goes_on {
+    if is_current {
         volume.moving = Some(VolumeMove {
             id: moving.id.clone(),
             to: moving.to.clone(),
@@ -192,18 +188,25 @@ fn add_copies(
     }
     let destination = moving.copy.as_ref()?;
     // Nobody can finish the move of an abandoned copy. What it has filled stays listed.
-    let state = match (goes_on, is_discarded) {
+    let state = match (is_current, is_discarded) {
         (true, _) => CopyState::Incoming,
         (false, true) => CopyState::Discarded,
-        (false, false) => CopyState::Replaced(Successor {
-            generation: 1,
-            host: String::new(),
-        }),
+        (false, false) => replaced(),
     };
     let id = destination.volumes.get(path)?;
-    let incoming = copy(id, &destination.agent, &destination.disks, state);
-    volume.copies.push(incoming);
+    volume.copies.push(VolumeCopy {
+        generation: if is_current { 2 } else { 0 },
+        ..copy(id, &destination.agent, &destination.disks, state)
+    });
     Some(())
+}
+
+/// Returns the state of an old copy. [`name_successors`] adds the host.
+fn replaced() -> CopyState {
+    CopyState::Replaced(Successor {
+        generation: 1,
+        host: String::new(),
+    })
 }
 
 /// Names the current copy as the successor of the others.

@@ -26,7 +26,7 @@ pub struct Volume {
     /// The move or import that brings its next copy, until that is finished or cancelled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub moving: Option<VolumeMove>,
-    /// Number of tasks that its instance had when it lost its place. The instance goes on counting from there.
+    /// The instance's number of launches when it was removed, so that task IDs stay unique if it returns.
     #[serde(default)]
     pub launches: u32,
 }
@@ -63,7 +63,7 @@ pub struct VolumeCopy {
     pub state: CopyState,
     /// Its disk space. The first releases did not store that.
     pub disk: Option<Disk>,
-    /// Time when it was created, abandoned or found under a new agent ID. Earlier lists of agents say nothing about it.
+    /// Time of its creation, abandonment or change of agent ID. Lists of agents from before then are ignored for it.
     pub since: Timestamp,
     /// Time when its latest task ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -113,6 +113,18 @@ fn a_replaced_copy_never_serves_while_its_successor_is_away() {
             (obstacle, cluster.launched.len()),
             (Some(Obstacle::CopyReplaced(host)), launched)
         );
+        // Without that copy, nothing would keep the database from starting on an empty one.
+        let volumes = cluster.scheduler.state().volumes.values();
+        let mut copies = volumes.flat_map(|it| &it.copies);
+        let outdated = copies
+            .find(|it| it.successor().is_some())
+            .unwrap()
+            .id
+            .clone();
+        let refusal = cluster
+            .request(Request::DestroyVolume(outdated))
+            .unwrap_err();
+        assert!(refusal.to_string().contains("a later one is on"));
         cluster.heal();
         cluster.pass(100);
         assert_eq!(used_copy(cluster), newest);

@@ -24,7 +24,11 @@ pub struct VolumeStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
     /// The ID of its instance, or the full name of a group's volume. The volumes of an instance are destroyed together.
+    /// A former copy has its own ID here, since the commands of release 1.13 tell copies apart by this field.
     pub instance: InstanceId,
+    /// For a former copy, the `instance` of its volume's current one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub former_instance: Option<InstanceId>,
     /// Its path in the task's sandbox.
     pub path: String,
     /// Its size, if it has one.
@@ -66,11 +70,16 @@ pub struct VolumeStatus {
 }
 
 impl VolumeStatus {
+    /// Returns the ID of its instance, or the full name of a group's volume. All copies of a volume have the same.
+    pub fn owner(&self) -> &InstanceId {
+        self.former_instance.as_ref().unwrap_or(&self.instance)
+    }
+
     /// Returns the name of its instance, such as `shop/db@1a2b3c4d`, or that of a group's volume.
     pub fn instance_name(&self) -> String {
         match self.consumers {
             Some(_) => self.service.clone(),
-            None => task_names::shown_in(&self.service, self.instance.as_str()),
+            None => task_names::shown_in(&self.service, self.owner().as_str()),
         }
     }
 
@@ -129,6 +138,11 @@ impl VolumeStatus {
             };
             let defined = own
                 .and_then(|(workload, it)| volume.reserved_megabytes(&workload.spec_of(it).task));
+            let (instance, former_instance) = if copy.is_current() {
+                (instance, None)
+            } else {
+                (copy.id.as_str().into(), Some(instance))
+            };
             Self {
                 id: copy.id.clone(),
                 service,
@@ -136,6 +150,7 @@ impl VolumeStatus {
                 consumers,
                 user: user.map(|it| it.name.to_string()),
                 instance,
+                former_instance,
                 path: name.path(),
                 megabytes: copy.disk.as_ref().map_or(defined, |_| copy.megabytes()),
                 host: copy.agent.host.clone(),
@@ -188,7 +203,11 @@ impl CopyAtStake {
             id: id.clone(),
             name: volume.name.to_string(),
             path: matches!(volume.name.owner, Owner::Instance(..)).then(|| volume.name.path()),
-            host: copy.agent.host.clone(),
+            // The data that is at stake for an outdated copy is that of its successor.
+            host: copy
+                .successor()
+                .map_or(&copy.agent.host, |it| &it.host)
+                .clone(),
         });
         known.or_else(|| {
             let unknown = state.restored.as_ref()?.volumes.get(id)?;

@@ -131,6 +131,13 @@ pub(crate) fn destroy(
     if copy.state == CopyState::Incoming {
         return Err(Refusal::UnknownVolume(id.clone()));
     }
+    if let CopyState::Outdated(later) = &copy.state {
+        return Err(Refusal::Conflict(format!(
+            "only this copy tells that a later one is on {}. First bring that machine back, or run \
+             `mesos volumes import` or `mesos abandon`",
+            later.host
+        )));
+    }
     if let Some(user) = store.user_of(&volume.name, &copy) {
         let name = &user.name;
         return Err(Refusal::Conflict(match user.spec().job() {
@@ -149,6 +156,8 @@ pub(crate) fn destroy(
                 it.agent.id == copy.agent.id
                     && it.state == copy.state
                     && it.generation == copy.generation
+                    // All old copies of release 1.13 have the same generation.
+                    && (copy.generation > 0 || it.since == copy.since)
             };
             for sibling in store.owned_by(owner.clone()).cloned().collect::<Vec<_>>() {
                 store.edit_volume(&sibling.name, |it| it.discard(is_sibling));

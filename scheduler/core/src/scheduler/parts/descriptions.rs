@@ -146,8 +146,8 @@ impl Descriptions {
         stored.is_some_and(|it| !wanted.adds_to(it))
     }
 
-    /// Returns whether waiting for an agent is of no use.
-    fn is_hopeless(&self, address: SocketAddr) -> bool {
+    /// Returns whether an agent has timed out, or has no descriptions.
+    fn cannot_answer(&self, address: SocketAddr) -> bool {
         let exchange = self.agents.get(&address);
         exchange.is_some_and(|it| it.is_silent || it.answer == Some(Answer::Unsupported))
     }
@@ -155,7 +155,7 @@ impl Descriptions {
     /// Returns whether all copies within reach have told what they are, as far as they can.
     pub(crate) fn has_surveyed(&self) -> bool {
         let is_heard = |(id, (_, address)): (_, &(_, _))| {
-            self.stored(*address, id).is_some() || self.is_hopeless(*address)
+            self.stored(*address, id).is_some() || self.cannot_answer(*address)
         };
         self.has_list && self.strangers.iter().all(is_heard)
     }
@@ -180,13 +180,13 @@ impl Descriptions {
         }
         let answer = self.agents.get(&address).and_then(|it| it.answer.as_ref());
         match answer {
-            _ if !copy.is_current() => may_answer(copy, agents) && !self.is_hopeless(address),
+            _ if !copy.is_current() => may_answer(copy, agents) && !self.cannot_answer(address),
             Some(Answer::Unsupported) => false,
-            // The first copy has no rival, so its description need not be stored yet. Its disk may be full.
+            // Generation 1 replaces no copy, so tasks need not wait until its description is written. The disk may be full.
             Some(Answer::Copies(_)) => {
                 copy.generation > 1 || self.stored(address, &copy.id).is_none()
             }
-            None => copy.is_described || !self.is_hopeless(address),
+            None => copy.is_described || !self.cannot_answer(address),
         }
     }
 
@@ -198,7 +198,7 @@ impl Descriptions {
         agents: &Agents,
     ) -> Option<&'a VolumeCopy> {
         volume.current().filter(|copy| {
-            address_of(copy, agents).is_some_and(|it| self.is_hopeless(it))
+            address_of(copy, agents).is_some_and(|it| self.cannot_answer(it))
                 && !self.allows(volume, store, agents)
         })
     }
