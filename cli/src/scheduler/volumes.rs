@@ -61,13 +61,13 @@ impl<'a> ServiceVolumes<'a> {
         let mut own = self.iter().filter(|it| it.instance_name() == text);
         let first = own.next().filter(|it| !self.has_other_copies(it));
         self.get(text)
-            .or(first.filter(|first| own.all(|it| it.instance == first.instance)))
+            .or(first.filter(|first| own.all(|it| it.owner() == first.owner())))
     }
 
     /// Returns whether the volume of a copy has further ones.
     pub(crate) fn has_other_copies(&self, copy: &VolumeStatus) -> bool {
         let is_same = |it: &VolumeStatus| {
-            (&it.service, &it.instance, &it.path) == (&copy.service, &copy.instance, &copy.path)
+            (&it.service, it.owner(), &it.path) == (&copy.service, copy.owner(), &copy.path)
         };
         self.iter().any(|it| it.id != copy.id && is_same(it))
     }

@@ -28,6 +28,9 @@ use crate::output::{note, print_text, some_of};
 use crate::scheduler::Scheduler;
 use crate::scheduler::volumes::ServiceVolumes;
 
+/// The extension of an export that is not whole yet.
+const PARTIAL: &str = "partial";
+
 #[derive(Debug, Args)]
 pub(super) struct Export {
     #[command(flatten)]
@@ -97,7 +100,7 @@ impl Export {
 }
 
 pub(super) fn partial_path(path: &Path) -> PathBuf {
-    path.with_added_extension(format!("{}.partial", std::process::id()))
+    path.with_added_extension(format!("{}.{PARTIAL}", std::process::id()))
 }
 
 /// Writes a volume's archive to a new file.
@@ -144,15 +147,32 @@ async fn download(
 impl Import {
     pub(super) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
         let (scheduler, text) = (&Scheduler::new(cluster), &self.name.id);
+        let of_services = ServiceVolumes::read(cluster).await;
+        if self.file.extension().is_some_and(|it| it == PARTIAL) {
+            return Err(format!(
+                "'{}' is what an interrupted export has left. Nothing has changed.",
+                self.file.display()
+            )
+            .into());
+        }
         if Bundle::is_in(&self.file) {
             self.refuse_size()?;
+            if of_services
+                .iter()
+                .any(|it| it.id.as_str() == text || it.instance_name() == *text)
+            {
+                return Err(format!(
+                    "{text} is one volume or instance, and '{}' is the export of several. Name its group or service, \
+                     or one of the archives in that folder.",
+                    self.file.display()
+                ).into());
+            }
             let scope = Scope::find(scheduler, text).await?;
             return scope
                 .import(&self.file, self.replace, self.agent(cluster).await?)
                 .await;
         }
         let source = Source::open(&self.file)?;
-        let of_services = ServiceVolumes::read(cluster).await;
         let own = match select(of_services.iter(), text)?[..] {
             [] => None,
             [own] => Some(own),
@@ -251,7 +271,7 @@ fn target_of(copy: &VolumeStatus) -> Result<ImportTarget, Box<dyn Error>> {
             Some(target) => target,
             None => ImportTarget::Instance {
                 workload: copy.service.parse::<Name>()?,
-                id: Some(copy.instance.clone()),
+                id: Some(copy.owner().clone()),
             },
         },
     )
@@ -320,7 +340,7 @@ async fn find_stopped(
         None => name.find_idle(cluster).await?,
         Some(own) if own.is_outdated && own.id.as_str() != name.id => {
             return Err(format!(
-                "The newest copy of {} is missing. The ID {} names the older one.",
+                "The newest copy of {} is missing. For the older one, use its ID: {}",
                 name.id, own.id
             )
             .into());

@@ -114,8 +114,13 @@ pub(super) async fn destroy_by_scheduler(
     is_confirmed: bool,
 ) -> Result<(), Box<dyn Error>> {
     let is_sibling = |it: &&VolumeStatus| {
-        (&it.instance, &it.agent_id, &it.state)
-            == (&volume.instance, &volume.agent_id, &volume.state)
+        (it.owner(), &it.agent_id, &it.state, it.generation)
+            == (
+                volume.owner(),
+                &volume.agent_id,
+                &volume.state,
+                volume.generation,
+            )
     };
     let paths = Vec::from_iter(all.iter().filter(is_sibling).map(|it| it.path.clone()));
     let (paths, service, host) = (some_of(&paths), &volume.service, &volume.host);
@@ -126,6 +131,9 @@ pub(super) async fn destroy_by_scheduler(
     };
     if volume.is_newest && all.has_other_copies(volume) {
         note("This is the newest copy. The others have older data.");
+    }
+    if volume.state == "abandoned" {
+        note("This copy was given up with its machine. It may have writes that no other copy has.");
     }
     if !is_confirmed {
         let kind = match typed == volume.id.as_str() {

@@ -1,5 +1,6 @@
 //! `mesos volumes export` and `import` for all volumes of a group, or of a service that has several.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::fs::{self, DirBuilder};
@@ -48,6 +49,8 @@ impl<'a> Scope<'a> {
         let mut members: Vec<Status> = scheduler.get("workloads").await?;
         let mut volumes: Vec<VolumeStatus> = scheduler.get("volumes").await?;
         volumes.retain(VolumeStatus::is_in_force);
+        // An import under another name pairs the instances in this order.
+        volumes.sort_by_key(|it| Reverse((it.is_in_use, it.last_used)));
         let mut prefix = format!("{name}/");
         if members.iter().any(|it| it.name == name) {
             let users = |it: &VolumeStatus| {
@@ -80,12 +83,13 @@ impl<'a> Scope<'a> {
     }
 
     /// Writes all volumes to a new folder while the services are stopped.
-    pub(super) async fn export(&self, folder: &Path) -> Result<(), Box<dyn Error>> {
+    pub(super) async fn export(mut self, folder: &Path) -> Result<(), Box<dyn Error>> {
+        self.leave_out_spares();
         let cluster = self.scheduler.cluster;
         for volume in &self.volumes {
             if !is_within_reach(cluster, volume).await? {
                 let name = volume.instance_name();
-                return Err(format!("The newest copy of {name} is out of reach. `mesos volumes` shows where it is. Nothing has changed.").into());
+                return Err(format!("The newest copy of {name} is out of reach. `mesos status` says why. Nothing has changed.").into());
             }
         }
         let pause = Pause::new(self.scheduler, &self.members)?;
@@ -93,7 +97,9 @@ impl<'a> Scope<'a> {
         let created = DirBuilder::new().mode(0o700).create(&partial);
         created.map_err(|error| format!("Can't create '{}': {error}", folder.display()))?;
         let copying = async {
-            pause.stop().await?;
+            pause
+                .stop(&format!("remove '{}', and start", partial.display()))
+                .await?;
             self.save_all(&partial).await?;
             Ok::<_, Box<dyn Error>>(fs::rename(&partial, folder)?)
         };
@@ -101,18 +107,35 @@ impl<'a> Scope<'a> {
             result = copying => result,
             () = daemon::interrupted() => Err("Interrupted.".into()),
         };
-        match &result {
+        let result = match result {
             Ok(()) => print_text(&format!(
                 "Exported {} of {} to '{}'.\n",
                 count(self.volumes.len()),
                 self.name,
                 folder.display()
-            ))?,
-            Err(_) => _ = fs::remove_dir_all(&partial),
-        }
+            )),
+            Err(error) => {
+                let _ = fs::remove_dir_all(&partial);
+                Err(error)
+            }
+        };
         match (result, pause.start().await) {
             (Err(error), Err(also)) => Err(format!("{error}\n{also}").into()),
             (result, started) => result.and(started.map_err(Into::into)),
+        }
+    }
+
+    /// Leaves out the spare volumes of services that run. After an import, nothing would tell them from the latest data.
+    fn leave_out_spares(&mut self) {
+        let used = self.volumes.iter().filter(|it| it.is_in_use);
+        let running: BTreeSet<_> = used.map(|it| it.service.clone()).collect();
+        let is_spare = |it: &mut VolumeStatus| it.state == "spare" && running.contains(&it.service);
+        for spare in self.volumes.extract_if(.., is_spare) {
+            note(&format!(
+                "Leaving out the spare {}. Export it by its ID: {}",
+                spare.title(),
+                spare.id
+            ));
         }
     }
 
@@ -133,15 +156,19 @@ impl<'a> Scope<'a> {
         may_replace: bool,
         to: Option<AgentId>,
     ) -> Result<(), Box<dyn Error>> {
-        let (bundle, cluster) = (Bundle::read(folder)?, self.scheduler.cluster);
+        let (mut bundle, cluster) = (Bundle::read(folder)?, self.scheduler.cluster);
+        self.narrow(&mut bundle)?;
         let mut units = self.match_volumes(&bundle)?;
         for unit in &mut units {
             check_unit(unit, may_replace, cluster).await?;
         }
         let pause = Pause::new(self.scheduler, &self.members)?;
         let copying = async {
-            pause.stop().await?;
-            for unit in units {
+            pause
+                .stop("repeat it with --replace. Only then start")
+                .await?;
+            // New instances become spares, and a service starts on its latest spare first.
+            for unit in units.into_iter().rev() {
                 self.import_unit(unit, folder, may_replace, to.clone())
                     .await?;
             }
@@ -160,28 +187,53 @@ impl<'a> Scope<'a> {
             .into()),
             Err(error) => Err(error),
             Ok(()) => {
-                print_text(&format!("Imported {} into {}.\n", count(bundle.volumes.len()), self.name))?;
-                Ok(pause.start().await?)
+                let printed = print_text(&format!("Imported {} into {}.\n", count(bundle.volumes.len()), self.name));
+                pause.start().await?;
+                printed
             }
         }
     }
 
-    /// Finds the place of each volume of a bundle. An instance that is gone leaves its data to another of its service.
-    fn match_volumes<'b>(&'b self, bundle: &'b Bundle) -> Result<Vec<Unit<'b>>, Box<dyn Error>> {
-        let mut together = BTreeMap::<_, Vec<_>>::new();
-        for volume in &bundle.volumes {
-            together
-                .entry((&volume.name, &volume.instance))
-                .or_default()
-                .push(volume);
+    /// Keeps only the archives that the user has asked for. For a service, those are the ones of its volumes.
+    fn narrow(&self, bundle: &mut Bundle) -> Result<(), String> {
+        let name = self.name;
+        let Some(service) = self.members.iter().find(|it| it.name == name) else {
+            if self.members.is_empty() {
+                note(&format!("{name} has no services yet."));
+            }
+            return Ok(());
+        };
+        bundle.volumes.retain(|volume| {
+            let full = format!("{}{}", self.prefix, volume.name);
+            match volume.instance {
+                Some(_) => full == name,
+                None => service.group_volumes.contains(&full),
+            }
+        });
+        if bundle.volumes.is_empty() {
+            return Err(format!(
+                "The export has no volume of {name}. Nothing has changed."
+            ));
         }
+        Ok(())
+    }
+
+    /// Matches each archive to a volume. If the exported instance no longer exists, uses another instance of its service.
+    fn match_volumes<'b>(&'b self, bundle: &'b Bundle) -> Result<Vec<Unit<'b>>, Box<dyn Error>> {
+        let mut together = BTreeMap::new();
+        for (position, volume) in bundle.volumes.iter().enumerate() {
+            let entry = together.entry((&volume.name, &volume.instance));
+            entry.or_insert((position, Vec::new())).1.push(volume);
+        }
+        let mut together: Vec<_> = together.into_iter().collect();
+        together.sort_by_key(|(_, (position, _))| *position);
         let mut taken: BTreeSet<InstanceId> = bundle
             .volumes
             .iter()
             .filter_map(|it| it.instance.clone())
             .collect();
         let mut units = Vec::new();
-        for ((name, instance), volumes) in together {
+        for ((name, instance), (_, volumes)) in together {
             let name = format!("{}{name}", self.prefix);
             let present = || {
                 (self.volumes.iter())

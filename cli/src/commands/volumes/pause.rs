@@ -70,11 +70,11 @@ impl<'a> Pause<'a> {
         self.steps.is_empty()
     }
 
-    /// Stops the services, each before those that it depends on.
-    pub(super) async fn stop(&self) -> Result<(), Box<dyn Error>> {
+    /// Stops the services, each before those that it depends on. `remedy` is the start of the advice for a killed command.
+    pub(super) async fn stop(&self, remedy: &str) -> Result<(), Box<dyn Error>> {
         if !self.is_empty() {
             note(&format!(
-                "If this command is killed, start the services with:{}",
+                "If this command is killed, {remedy} the services with:{}",
                 self.commands()
             ));
         }

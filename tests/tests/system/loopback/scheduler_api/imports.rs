@@ -108,4 +108,12 @@ fn a_group_is_exported_and_imported_by_one_command_each() {
     site.mesos(0, &format!("{import} --replace"), "");
     await_log(&site, "db", "db db");
     await_log(&site, "web", "web web");
+
+    // A service takes only its own volumes from the folder, and a volume none.
+    let import = |name| format!("volumes import {name} {folder} --replace");
+    for service in ["shop/web", "shop/db"] {
+        let printed = site.mesos(0, &import(service), "");
+        assert_has(&printed, &format!("Imported 1 volume into {service}"));
+    }
+    assert_has(&site.mesos(1, &import("shop/orders"), ""), "is one volume");
 }
