@@ -94,6 +94,6 @@ fn reinstall_during_a_failover(machines: &mut Machines, join: &str) {
     agent.run(&format!("{INSTALL}; {join} --attributes=rack:r1"));
     server.run("[ $(mesos agents | grep -c '^10.0.0.7 ') = 1 ]");
     server.wait_until("mesos status db | grep 'volume on 10.0.0.7 is missing'");
-    server.run("mesos abandon db");
+    server.run("mesos abandon db --yes");
     agent.wait_until("cat /var/lib/mesos/volumes/roles/*/*/starts");
 }

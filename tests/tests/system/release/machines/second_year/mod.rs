@@ -5,6 +5,7 @@
 mod access;
 mod database;
 mod outages;
+mod recoveries;
 mod replacements;
 
 use std::time::Instant;
@@ -34,6 +35,8 @@ const EVENTS: &[(&str, Event)] = &[
     ("a clone", replacements::clone_the_agent),
     ("a revoked token", access::revoke_a_token),
     ("a restore", replacements::restore_elsewhere),
+    ("an older backup", recoveries::restore_from_before_a_move),
+    ("a lost machine", recoveries::lose_the_machine),
 ];
 
 #[test]
