@@ -148,7 +148,7 @@ impl Import {
     pub(super) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
         let (scheduler, text) = (&Scheduler::new(cluster), &self.name.id);
         let of_services = ServiceVolumes::read(cluster).await;
-        if self.file.extension().is_some_and(|it| it == PARTIAL) {
+        if self.file.is_dir() && self.file.extension().is_some_and(|it| it == PARTIAL) {
             return Err(format!(
                 "'{}' is what an interrupted export has left. Nothing has changed.",
                 self.file.display()
