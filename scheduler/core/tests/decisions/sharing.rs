@@ -1,5 +1,6 @@
 //! Claims for room, and rebalancing.
 
+use model::Scalar;
 use model::claims::{ClaimReport, ClaimState, ClaimStatus};
 use scheduler_core::Input;
 use scheduler_core::request::Request;
@@ -7,6 +8,7 @@ use scheduler_core::spec::{Constraint, Count, Operator};
 use scheduler_core::state::Outcome;
 
 use crate::cluster::{Cluster, name, put, service};
+use crate::group_volumes::consumer;
 use crate::volumes::database;
 
 /// Returns a cluster that offers only its first `free` agents of three.
@@ -139,6 +141,17 @@ fn rebalancing_ends_without_a_stop_if_the_better_agents_have_no_room() {
     cluster.deploy(put("db", database("db", 1)));
     let refusal = cluster.request(Request::Rebalance(name("db"))).unwrap_err();
     assert!(refusal.to_string().contains("stay with their volumes"));
+}
+
+#[test]
+fn an_instance_claims_the_disk_space_of_a_further_volume_of_its_group() {
+    let mut cluster = Cluster::new(1);
+    cluster.deploy(consumer("web", 1, &["html"]));
+    cluster.withheld.insert("a0".to_owned());
+    cluster.start(consumer("web", 1, &["html", "uploads"]));
+    cluster.pass(10);
+    let needs = &cluster.claims.claims["shop/web@volumes"].needs;
+    assert!(needs.get("disk") > Scalar::ZERO, "{needs:?}");
 }
 
 #[test]

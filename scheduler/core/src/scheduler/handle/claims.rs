@@ -197,10 +197,11 @@ impl Claimer<'_> {
             // An outdated instance stops only when its agent has room for its growth.
             instances.extend(self.fit.replaceable_in_place(revision));
         }
-        let growth = instances
+        let mut growth = instances
             .iter()
             .map(|it| self.fit.growth(it, task))
             .reduce(Resources::max)?;
+        growth.disk += pinning::missing_megabytes(self.store, &workload.name, task);
         let agents: BTreeSet<_> = instances.iter().map(|it| it.agent.id.clone()).collect();
         let mut claim = self.claim(quantities(growth, task), agents.len(), is_deferred);
         (claim.agents, claim.distinct) = (AgentSet::Only(agents), true);
