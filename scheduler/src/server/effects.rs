@@ -1,9 +1,10 @@
 //! Execution of the core's effects, once their batch is stored.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use actors::scheduler_driver::CallError;
-use client::cluster::Cluster;
+use client::cluster::{Cluster, ClusterError};
 use messages::v1::master::response::{GetAgents, get_agents};
 use messages::v1::offer::Operation;
 use messages::v1::{AgentId, Filters, OfferId, TaskId, TaskState, TaskStatus};
@@ -12,6 +13,7 @@ use scheduler_api::Stored;
 use scheduler_core::event::Event;
 use scheduler_core::state::{Outcome, State};
 use scheduler_core::{CheckId, Effect, Input, ProbeRequest, TaskRef};
+use serde::Deserialize;
 use tracing::{info, warn};
 use transfers::descriptions;
 
@@ -20,6 +22,45 @@ use super::probe;
 
 /// Time for which the master holds back what was declined, and the interval of its inverse offers.
 const REFUSE_SECONDS: f64 = 20.0;
+
+/// The response of `/missing-agents`, which masters of Apache Mesos don't have.
+#[derive(Deserialize)]
+struct MissingAgents {
+    agents: Vec<MissingAgent>,
+}
+
+#[derive(Deserialize)]
+struct MissingAgent {
+    id: model::AgentId,
+    state: Absence,
+    hostname: Option<String>,
+}
+
+#[derive(Deserialize, PartialEq)]
+#[serde(rename_all = "lowercase")]
+enum Absence {
+    Unreachable,
+    #[serde(other)]
+    Other,
+}
+
+impl MissingAgents {
+    /// Returns the hosts of the unreachable agents. A master that has never seen one knows only its ID.
+    fn unreachable_hosts(self) -> BTreeMap<model::AgentId, String> {
+        let unreachable = self
+            .agents
+            .into_iter()
+            .filter(|it| it.state == Absence::Unreachable);
+        unreachable
+            .map(|it| {
+                (
+                    it.id.clone(),
+                    it.hostname.unwrap_or_else(|| it.id.to_string()),
+                )
+            })
+            .collect()
+    }
+}
 
 impl Leader {
     pub(super) fn carry_out(
@@ -78,6 +119,7 @@ impl Leader {
             }
             Effect::ListTasks => self.list_tasks(context),
             Effect::ListAgents => self.list_agents(context),
+            Effect::ListUnreachableAgents => self.list_unreachable_agents(context),
             Effect::Probe(check, request) => self.probe(check, request, context),
         }
         Ok(())
@@ -154,6 +196,26 @@ impl Leader {
             }
             leader.has_listed_agents = agents.is_ok();
             leader.feed(Input::Agents(agents.ok().map(all_agents)), context);
+        });
+    }
+
+    fn list_unreachable_agents(&self, context: &mut Context<'_, Self>) {
+        let cluster = self.cluster(context);
+        let list = async move {
+            cluster
+                .json::<MissingAgents>("/master/missing-agents")
+                .await
+        };
+        context.run(list, |leader, listed, context| {
+            let hosts = match listed {
+                Ok(listed) => listed.unreachable_hosts(),
+                Err(error @ (ClusterError::Refused { status: 400..500, .. } | ClusterError::Unauthenticated)) => {
+                    warn!(%error, "can't list the unreachable agents, so singletons don't wait for them");
+                    BTreeMap::new()
+                }
+                Err(_) => return,
+            };
+            leader.feed(Input::UnreachableAgents(hosts), context);
         });
     }
 

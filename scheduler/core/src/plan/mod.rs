@@ -172,6 +172,9 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
     };
     let moving = withhold_moving(workload, situation, &mut own.launch);
     let (launch, unknown) = situation.unknown.admit(workload, own.launch);
+    // A copy that is known to be later says more than an absent agent that may have one.
+    let is_replaced = matches!(at_group, Some(Obstacle::CopyReplaced(_)));
+    let unknown = unknown.filter(|it| !(is_replaced && matches!(it, Obstacle::AgentAway(_))));
     let at_volumes = on_volumes(workload, &launch).find_map(obstacle);
     // Whoever waits for the deployment will connect next.
     let is_arriving = own.progress == Progress::Done && workload.stage != Stage::Done;

@@ -77,6 +77,7 @@ impl Scheduler {
             Input::Described(agent, described) => {
                 self.description_handler().described(agent, described, turn)
             }
+            Input::UnreachableAgents(hosts) => restore::set_absent_agents(store, agents, hosts),
             Input::Tasks(tasks) => {
                 self.unknown_tasks.record(store, &tasks);
                 self.unknown_tasks
@@ -178,7 +179,7 @@ impl Scheduler {
         self.network_handler().agents_listed(turn.now);
         let (store, agents) = (&mut self.store, &self.agents);
         migrations::add_disks(store, agents);
-        restore::note_absent_agents(store, &mut self.session, agents, turn);
+        restore::review_absent_agents(store, &mut self.session, agents, turn);
         restore::note_unknown_volumes(store, agents, turn.now);
         rebalancing::check(store, &self.settings, agents);
         let claim = claims::for_discarded(store, agents, &self.settings.config().role);

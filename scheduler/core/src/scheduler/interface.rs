@@ -1,5 +1,6 @@
 //! The inputs and effects of the decision core.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use messages::v1::master::response::get_agents;
@@ -54,6 +55,8 @@ pub enum Input {
     NetworksReported(SocketAddr, Option<group_network::Report>),
     /// The answer of the agent at this address to [`Effect::Describe`]. `None` if it has no actor for that.
     Described(SocketAddr, Option<Described>),
+    /// The result of [`Effect::ListUnreachableAgents`], with their hosts. Empty if the master can't name them.
+    UnreachableAgents(BTreeMap<AgentId, String>),
     /// The result of [`Effect::ListTasks`]. Empty if the master did not tell.
     Tasks(Vec<Task>),
     /// Changed settings of the groups. The framework must then have the new [roles](super::Scheduler::roles).
@@ -89,6 +92,8 @@ pub enum Effect {
     Acknowledge(Box<TaskStatus>),
     /// Asks the master for its agents.
     ListAgents,
+    /// Asks the master for the agents that it has stopped waiting for. Without an answer, the next list repeats this.
+    ListUnreachableAgents,
     /// Asks the master for the tasks that have not ended.
     ListTasks,
     /// Sends descriptions of copies, or only a question, to the agent at this address.

@@ -24,7 +24,7 @@ pub struct Restored {
     /// The unknown volumes.
     pub volumes: BTreeMap<VolumeId, UnknownVolume>,
     /// The hosts of the agents that have not been seen since the restore, and may have more. `None` before the
-    /// master has listed the agents.
+    /// master has listed the unreachable ones.
     pub absent: Option<BTreeMap<AgentId, String>>,
     /// The services that may start instances beside unknown tasks and volumes.
     pub abandoned: BTreeSet<Name>,

@@ -538,6 +538,14 @@ impl Cluster {
                     .is_none_or(|it| self.is_present(it.as_str())) => {}
             Effect::Suppress => self.wants_offers = false,
             Effect::Kill(task) => self.end(task.task_id.as_str(), TaskState::TaskKilled),
+            Effect::ListUnreachableAgents => {
+                let hosts = self
+                    .unreachable
+                    .iter()
+                    .map(|id| (id.as_str().into(), id.clone()));
+                self.inputs
+                    .push_back(Input::UnreachableAgents(hosts.collect()));
+            }
             Effect::ListAgents => {
                 let agent = |id: &String| get_agents::Agent {
                     agent_info: AgentInfo {

@@ -213,14 +213,18 @@ fn a_task_that_any_leader_has_given_up_is_no_sign_of_an_older_store() {
 
 #[test]
 fn a_restored_singleton_waits_for_an_agent_that_may_run_it() {
-    for returns in [true, false] {
+    for (was_unreachable, returns) in [(false, true), (false, false), (true, true), (true, false)] {
         let mut cluster = Cluster::new(2);
         cluster.deploy(put("one", singleton()));
         let export = cluster.records.clone();
         cluster.request(Request::Evacuate("a0".into())).unwrap();
         cluster.pass(30);
         assert_eq!(cluster.agents(), ["a1"]);
-        cluster.away.insert("a1".to_owned());
+        if was_unreachable {
+            cluster.cut_off("a1");
+        } else {
+            cluster.away.insert("a1".to_owned());
+        }
         restore(&mut cluster, export);
         cluster.cut_off("a1");
         cluster.pass(30);

@@ -6,6 +6,7 @@
 //!
 //! The *lost state* is the later one that had launched those tasks, and that the restored state has replaced.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use messages::v1::TaskState;
@@ -17,7 +18,7 @@ use crate::Timestamp;
 use crate::event::Event;
 use crate::scheduler::parts::{Agents, KnownAgent, LaunchQueue, Presence, Session, Store};
 use crate::scheduler::update::{LaunchStage, Update};
-use crate::scheduler::{TaskRef, Turn};
+use crate::scheduler::{Effect, TaskRef, Turn};
 use crate::spec::Service;
 use crate::state::{
     Instance, Obstacle, Restored, UnknownVolume, VolumeName, Workload, instance_of,
@@ -152,8 +153,27 @@ fn update_owners(store: &mut Store, task: &TaskId, now: Timestamp) {
     }
 }
 
-/// Records the agents that are away at a restore, and asks for the tasks of those that return.
-pub(crate) fn note_absent_agents(
+/// Records the agents that are away or unreachable at a restore. Any of them may have tasks of the lost state.
+pub(crate) fn set_absent_agents(
+    store: &mut Store,
+    agents: &Agents,
+    mut unreachable: BTreeMap<AgentId, String>,
+) {
+    if store
+        .restored
+        .as_ref()
+        .is_some_and(|it| it.absent.is_none())
+        && let Some(restored) = store.restored_mut()
+    {
+        let away = agents.all().filter(|it| it.presence == Presence::Away);
+        unreachable.extend(away.map(|it| (it.agent.id.clone(), it.agent.host.clone())));
+        unreachable.retain(|id, _| !agents.has_successor(id));
+        restored.absent = Some(unreachable);
+    }
+}
+
+/// Asks for the tasks of the absent agents that have returned, and stops waiting for those agents.
+pub(crate) fn review_absent_agents(
     store: &mut Store,
     session: &mut Session,
     agents: &Agents,
@@ -162,9 +182,9 @@ pub(crate) fn note_absent_agents(
     let Some(restored) = &store.restored else {
         return;
     };
-    let away = agents.all().filter(|it| it.presence == Presence::Away);
-    let away = away.map(|it| (it.agent.id.clone(), it.agent.host.clone()));
-    let mut absent = restored.absent.clone().unwrap_or_else(|| away.collect());
+    let Some(mut absent) = restored.absent.clone() else {
+        return turn.effects.push(Effect::ListUnreachableAgents);
+    };
     let before = absent.len();
     // An agent that is no longer listed is unreachable, which proves nothing about its tasks.
     let is_away = |it: &KnownAgent| it.presence == Presence::Away;
@@ -173,11 +193,9 @@ pub(crate) fn note_absent_agents(
     if absent.len() < before {
         turn.reconcile_all();
         session.await_reports(turn.now);
-    }
-    if restored.absent.as_ref() != Some(&absent)
-        && let Some(restored) = store.restored_mut()
-    {
-        restored.absent = Some(absent);
+        if let Some(restored) = store.restored_mut() {
+            restored.absent = Some(absent);
+        }
     }
 }
 
