@@ -92,6 +92,8 @@ impl Link {
     }
 
     pub(super) fn want(&mut self, group: &GroupName, list: Option<&Arc<List>>) {
+        // An unanswered read is not repeated while the agent needs no list.
+        self.is_poll_due |= self.is_silent && self.wanted.is_empty();
         self.wanted.insert(group.clone(), list.cloned());
     }
 
