@@ -244,7 +244,7 @@ fn config(launch: ContainerLaunch) -> ContainerConfig {
         task_data: launch.task_data,
         rules: ImageRules::of(labels),
         image_user: image_user(labels).map(str::to_owned),
-        image_settings: containerizer::image_settings::label(labels).map(str::to_owned),
+        image_settings: extensions::image_settings::label(labels).map(str::to_owned),
     }
 }
 

@@ -198,6 +198,7 @@ pub async fn start(
         let probe_port = containers.isolators.networks.probe_port;
         crate::group_networks::start(&ports.containerizer, probe_port, &node)?;
     }
+    crate::image_requests::start(&ports.containerizer, &node)?;
     if let Some(files) = ports.disk.volume_files(&published.load().config) {
         crate::volume_copies::start(&published, files, &node)?;
     }

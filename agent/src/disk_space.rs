@@ -49,11 +49,17 @@ impl Agent {
         context.run_as("measure containers", measuring, Self::input);
     }
 
+    pub(crate) fn discard_files(&self, id: &ContainerId) {
+        if let Some(provisioner) = self.ports.containerizer.provisioner() {
+            provisioner.discard_files(id);
+        }
+    }
+
     pub(crate) fn prune_images(&self, context: &mut Context<'_, Self>) {
         let containerizer = Arc::clone(&self.ports.containerizer);
         let pruning = async move {
             if let Some(provisioner) = containerizer.provisioner()
-                && let Err(error) = provisioner.prune(&[]).await
+                && let Err(error) = provisioner.make_room().await
             {
                 warn!("cannot remove unused images: {error}");
             }

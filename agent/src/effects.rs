@@ -85,6 +85,7 @@ impl Agent {
             }
             Effect::CheckSpace { ballast_bytes } => self.check_space(ballast_bytes, context),
             Effect::MeasureContainers(ids) => self.measure_containers(&ids, context),
+            Effect::DiscardFiles(id) => self.discard_files(&id),
             Effect::PruneImages => self.prune_images(context),
             Effect::FindFormerAgents => {
                 let finding = self

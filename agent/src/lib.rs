@@ -16,6 +16,7 @@ mod effects;
 mod executor_tokens;
 mod flags;
 mod group_networks;
+mod image_requests;
 mod launch_trace;
 mod leader;
 mod login;

@@ -35,6 +35,7 @@ pub(crate) fn publish(
             ("docker_store/pulls_failed", images.store.pulls_failed),
             ("docker_store/layers_pruned", images.store.layers_pruned),
             ("remove_container_errors", images.remove_errors),
+            ("lasting_files", images.lasting_files),
         ];
         let of_images =
             of_images.map(|(name, count)| (format!("{PROVISIONER}/{name}"), count as f64));

@@ -522,7 +522,7 @@ impl Core {
         let check = task.check.as_ref();
         let network = self.started.network.as_ref();
         let mut labels = self.started.labels.take();
-        if state == TaskState::TaskFinished
+        if matches!(state, TaskState::TaskFinished | TaskState::TaskFailed)
             && self.is_undisturbed
             && own_exit::is_marked(task.labels.as_ref())
         {

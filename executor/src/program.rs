@@ -158,12 +158,15 @@ pub type Read<M> = fn(&Flags, &ExecutorEnvironment, Variables, &Node) -> Result<
 
 /// Runs `mesos-executor` and returns its exit status.
 pub fn main() -> u8 {
-    if env::args_os()
-        .nth(1)
-        .is_some_and(|it| it == first_process::ARGUMENT)
-    {
+    let argument = env::args_os().nth(1).unwrap_or_default();
+    if argument == first_process::ARGUMENT {
         first_process::become_task();
         return FAILURE;
+    }
+    if argument == extensions::task::IDLE_ARGUMENT {
+        loop {
+            std::thread::park();
+        }
     }
     start(&PROGRAM, |flags, environment, variables, _| {
         let shared = is_shared(flags).then(SharedSandbox::open);

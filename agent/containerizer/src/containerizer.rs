@@ -9,6 +9,7 @@ use std::process::ExitStatus;
 use std::sync::Arc;
 use std::time::Duration;
 
+use extensions::images::{FilesId, Outcome, Resolve};
 use group_network::{Report, Update};
 use messages::v1;
 use model::Role;
@@ -32,6 +33,9 @@ use crate::user::UserError;
 
 /// A future result.
 pub type Answer<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+
+/// A receiver of texts about the progress of a pull.
+pub type ReportProgress = Box<dyn Fn(String) + Send + Sync>;
 
 /// Runs containers. [`MesosContainerizer`](crate::MesosContainerizer) is the real implementation,
 /// [`FakeContainerizer`](crate::fake::FakeContainerizer) the one for tests and simulations.
@@ -147,6 +151,16 @@ pub trait Containerizer: Send + Sync + fmt::Debug {
         Box::pin(async { None })
     }
 
+    /// Finds or pulls an image for a scheduler, and reports the progress.
+    fn resolve_image(&self, _request: Resolve, _report: ReportProgress) -> Answer<Outcome> {
+        Box::pin(async { Outcome::NoStore })
+    }
+
+    /// Removes lasting files, or has them go with their containers. Returns `false` if it must be asked again.
+    fn release_files(&self, _ids: BTreeSet<FilesId>) -> Answer<bool> {
+        Box::pin(async { true })
+    }
+
     /// Returns the keeper of images, if this containerizer has one.
     fn provisioner(&self) -> Option<&Provisioner> {
         None
@@ -218,7 +232,7 @@ pub struct ContainerConfig {
     pub rules: ImageRules,
     /// The value of the task's label [`image_user`](model::image_rules::USER_LABEL).
     pub image_user: Option<String>,
-    /// The value of the task's label [`image_settings`](crate::image_settings).
+    /// The value of the task's label [`image_settings`](extensions::image_settings).
     pub image_settings: Option<String>,
     /// The `data` of its task, which the fetcher gets on its standard input. It can have secrets.
     pub task_data: Vec<u8>,

@@ -17,6 +17,7 @@ use engine::query_parameters::{
     StatsOptionsBuilder,
 };
 use engine::{AGENT_LABEL, Docker, EXECUTOR_LABEL, container_id, container_name};
+use extensions::images::{FilesId, Outcome, Resolve};
 use futures_util::StreamExt as _;
 use messages::v1::{self, ResourceStatistics, container_info};
 use model::ids::ContainerId;
@@ -28,7 +29,8 @@ use crate::cgroups::held_bytes;
 use crate::container::Kind;
 use crate::containerizer::{
     Answer, ContainerConfig, Containerizer, Counters, DestroyError, LaunchError, Launched,
-    Limitation, NetworkLoad, RecoverError, Termination, UploadSource, UsageError, Usages,
+    Limitation, NetworkLoad, RecoverError, ReportProgress, Termination, UploadSource, UsageError,
+    Usages,
 };
 use crate::docker_session::DockerSession;
 use crate::footprint::Footprints;
@@ -101,6 +103,12 @@ impl DockerContainerizer {
         config: ContainerConfig,
         terminal: Option<WindowSize>,
     ) -> Result<Session, LaunchError> {
+        let user = extensions::session::user(&config.command);
+        if user.is_some() && config.user.as_ref().is_some_and(|it| it != "root") {
+            return Err(LaunchError::Unsupported(
+                "in Docker, only a task of root can run a command as another user".to_owned(),
+            ));
+        }
         let id = config.container_id;
         let name = container_name(id.root().as_str());
         let client = self.connect().await.map_err(LaunchError::Start)?;
@@ -529,6 +537,17 @@ impl Containerizer for DockerContainerizer {
 
     fn use_uploads(&self, source: Box<dyn UploadSource>) {
         self.mesos.use_uploads(source);
+    }
+
+    fn resolve_image(&self, request: Resolve, report: ReportProgress) -> Answer<Outcome> {
+        match request.may_use_docker {
+            true => Box::pin(async { Outcome::NoStore }),
+            false => self.mesos.resolve_image(request, report),
+        }
+    }
+
+    fn release_files(&self, ids: BTreeSet<FilesId>) -> Answer<bool> {
+        self.mesos.release_files(ids)
     }
 
     fn provisioner(&self) -> Option<&Provisioner> {

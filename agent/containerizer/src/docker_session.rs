@@ -46,6 +46,7 @@ impl DockerSession {
         let config = ExecConfig {
             attach_stdin: Some(true),
             tty: Some(terminal.is_some()),
+            user: extensions::session::user(&command).map(str::to_owned),
             ..engine::exec_config(&command).map_err(|error| error.to_string())?
         };
         let created = client.create_exec(container, config).await;

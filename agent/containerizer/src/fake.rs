@@ -7,6 +7,7 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use extensions::images::{FilesId, Outcome, Resolve};
 use messages::v1;
 use model::ids::ContainerId;
 use tokio::sync::Notify;
@@ -14,7 +15,7 @@ use tokio::sync::futures::OwnedNotified;
 
 use crate::containerizer::{
     Answer, ContainerConfig, Containerizer, Counters, DestroyError, LaunchError, Launched,
-    Limitation, RecoverError, Termination, UsageError, Usages,
+    Limitation, RecoverError, ReportProgress, Termination, UsageError, Usages,
 };
 use crate::isolator::IsolatorError;
 use crate::remove_tree::RemoveError;
@@ -23,6 +24,15 @@ use crate::session::{Session, WindowSize};
 
 /// Callback for changes of containers. Called in the order in which they occur.
 pub type Observer = Box<dyn Fn(&FakeContainerizer, &ContainerEvent) + Send + Sync>;
+
+/// The images and the lasting files of a simulated machine.
+pub trait FakeImages: Send + Sync {
+    /// Does the work of [`Containerizer::resolve_image`].
+    fn resolve(&self, request: Resolve) -> Answer<Outcome>;
+
+    /// Does the work of [`Containerizer::release_files`].
+    fn release(&self, ids: BTreeSet<FilesId>);
+}
 
 /// A change of a fake container.
 #[derive(Debug, Clone, PartialEq)]
@@ -42,6 +52,7 @@ pub struct FakeContainerizer {
     state: Arc<Mutex<State>>,
     changed: Arc<Notify>,
     observer: Option<Arc<Observer>>,
+    images: Option<Arc<dyn FakeImages>>,
 }
 
 #[derive(Debug, Default)]
@@ -73,6 +84,13 @@ impl FakeContainerizer {
             observer: Some(Arc::new(Box::new(observer))),
             ..Self::default()
         }
+    }
+
+    /// Gives it a store of images.
+    #[must_use]
+    pub fn with_images(mut self, images: Arc<dyn FakeImages>) -> Self {
+        self.images = Some(images);
+        self
     }
 
     /// Lets the next launch fail with this error. Several calls let as many launches fail.
@@ -193,6 +211,20 @@ impl Containerizer for FakeContainerizer {
         }
         let running = self.state().running.keys().cloned().collect();
         Box::pin(async { Ok(running) })
+    }
+
+    fn resolve_image(&self, request: Resolve, _: ReportProgress) -> Answer<Outcome> {
+        match &self.images {
+            Some(images) => images.resolve(request),
+            None => Box::pin(async { Outcome::NoStore }),
+        }
+    }
+
+    fn release_files(&self, ids: BTreeSet<FilesId>) -> Answer<bool> {
+        if let Some(images) = &self.images {
+            images.release(ids);
+        }
+        Box::pin(async { true })
     }
 
     fn launch(&self, config: ContainerConfig) -> Answer<Result<Launched, LaunchError>> {

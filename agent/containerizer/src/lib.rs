@@ -19,7 +19,6 @@ mod docker_session;
 pub mod fake;
 mod fetch;
 mod footprint;
-pub mod image_settings;
 mod isolator;
 mod isolators;
 mod launcher;
@@ -43,8 +42,8 @@ pub use cgroups::CgroupError;
 pub use command::{CommandError, DEFAULT_PATH};
 pub use containerizer::{
     Answer, ContainerConfig, Containerizer, Counters, DestroyError, GroupLoad, LaunchError,
-    Launched, Limitation, LimitedResource, NetworkLoad, RecoverError, Termination, UploadSource,
-    UsageError, Usages,
+    Launched, Limitation, LimitedResource, NetworkLoad, RecoverError, ReportProgress, Termination,
+    UploadSource, UsageError, Usages,
 };
 pub use docker::{DockerContainerizer, DockerOptions};
 pub use fetch::FetchError;

@@ -18,6 +18,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use extensions::images::{FilesId, Outcome, Resolve};
 use group_network::{Report, Update};
 use messages::v1;
 use model::ids::ContainerId;
@@ -30,7 +31,8 @@ use crate::blocking;
 use crate::container::{Container, Kind};
 use crate::containerizer::{
     Answer, ContainerConfig, Containerizer, Counters, DestroyError, LaunchError, Launched,
-    Limitation, NetworkLoad, RecoverError, Termination, UploadSource, UsageError, Usages,
+    Limitation, NetworkLoad, RecoverError, ReportProgress, Termination, UploadSource, UsageError,
+    Usages,
 };
 use crate::fetch::Fetcher;
 use crate::footprint::{self, Footprints};
@@ -453,6 +455,19 @@ impl Containerizer for MesosContainerizer {
 
     fn use_uploads(&self, source: Box<dyn UploadSource>) {
         self.shared.fetcher.uploads.get_or_init(|| source);
+    }
+
+    fn resolve_image(&self, request: Resolve, report: ReportProgress) -> Answer<Outcome> {
+        let shared = Arc::clone(&self.shared);
+        let resolving =
+            blocking::spawn(async move { shared.provisioner.resolve(&request, report).await });
+        Box::pin(async { resolving.await.unwrap_or(Outcome::Pending(String::new())) })
+    }
+
+    fn release_files(&self, ids: BTreeSet<FilesId>) -> Answer<bool> {
+        let shared = Arc::clone(&self.shared);
+        let releasing = blocking::spawn(async move { shared.provisioner.release(&ids) });
+        Box::pin(async { releasing.await.unwrap_or(false) })
     }
 
     fn provisioner(&self) -> Option<&Provisioner> {

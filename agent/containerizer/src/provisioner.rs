@@ -2,15 +2,17 @@
 //!
 //! The crate `images` pulls and stores the layers. Each container gets a folder in `<work_dir>/image-roots` for its
 //! changes to them, or for its copy. The launch helper does the mounting, in the container's own namespace. So the
-//! end of a container only has to remove that folder.
+//! end of a container only has to remove that folder. Changes that outlive their task are in [`lasting`].
 
 mod backend;
 pub(crate) mod command;
+pub(crate) mod lasting;
+mod resolve;
 mod socket;
 pub(crate) mod stop_signal;
 pub(crate) mod user;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, Permissions};
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
@@ -18,6 +20,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use extensions::images::FilesId;
 use images::{Image, Lease, Progress, Pruned, Pull, Statistics, Store};
 use launch::{Credentials, ImageFiles};
 use messages::v1::{self, image};
@@ -29,6 +32,7 @@ use crate::container::Container;
 use crate::records::RecordError;
 use crate::remove_tree::{RemoveError, remove_tree};
 
+use self::lasting::{Claim, LastingFiles};
 pub use backend::{Backend, BackendError};
 
 /// Folder in the work directory with a folder for each container that has images.
@@ -114,6 +118,9 @@ pub(crate) struct ImageRecord {
     pub(crate) used: Vec<Image>,
     /// The folders with its changes to them, which count as its disk space.
     pub(crate) changes: Vec<PathBuf>,
+    /// The name of the folder in which its changes outlive it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) lasting: Option<String>,
     /// Set if it runs in an image, which may be that of its parent.
     pub(crate) inside: Option<Inside>,
 }
@@ -153,6 +160,8 @@ pub struct ImageCounters {
     pub store: Statistics,
     /// Containers whose files could not be removed.
     pub remove_errors: u64,
+    /// Folders with changes that outlive their tasks.
+    pub lasting_files: u64,
 }
 
 /// Gives containers the files of their images, and removes them again.
@@ -160,6 +169,7 @@ pub struct ImageCounters {
 pub struct Provisioner {
     /// The folder with those of the containers.
     folder: PathBuf,
+    lasting: LastingFiles,
     /// `None` without `--image_providers`. The files of an earlier agent's containers are still removed then.
     provider: Option<Provider>,
     leases: Mutex<BTreeMap<ContainerId, Vec<Lease>>>,
@@ -189,6 +199,7 @@ impl Provisioner {
     pub(crate) fn open(work_dir: &Path, options: Option<ImageOptions>) -> Result<Self, ImageError> {
         let mut provisioner = Self {
             folder: work_dir.join(FOLDER),
+            lasting: LastingFiles::new(work_dir.join(lasting::FOLDER)),
             provider: None,
             leases: Mutex::default(),
             is_recovered: AtomicBool::new(false),
@@ -203,6 +214,10 @@ impl Provisioner {
         }
         provisioner.folder = create_folder(&provisioner.folder, PRIVATE_MODE)?;
         let store = Store::open(options.store.clone())?;
+        provisioner.lasting = LastingFiles::read(
+            create_folder(&work_dir.join(lasting::FOLDER), PRIVATE_MODE)?,
+            &store,
+        );
         let backend = backend::select(options.backend, &store, &provisioner.folder)?;
         tracing::info!(?backend, store = %options.store.folder.display(), "providing images");
         provisioner.provider = Some(Provider {
@@ -228,11 +243,12 @@ impl Provisioner {
     }
 
     /// Pulls an image, and prepares its files for a container. The future may be dropped at any time:
-    /// [`remove`](Self::remove) undoes it.
+    /// [`remove`](Self::remove) undoes it. `lasting` names the folder in which its changes outlive it.
     pub(crate) async fn provision(
         &self,
         container: &Container,
         image: &v1::Image,
+        lasting: Option<String>,
         mut report: impl FnMut(&str, Progress) + Send,
     ) -> Result<Provisioned, ImageError> {
         let (provider, pull) = (self.provider()?, request(image)?);
@@ -241,8 +257,20 @@ impl Provisioner {
         let (id, image) = (&container.id, lease.image().clone());
         let number = container.record.get().images.used.len();
         let folder = self.folder.join(id.as_str()).join(number.to_string());
-        let create = |name: &str| create_folder(&folder.join(name), ROOT_MODE);
-        let mount_point = create("mount")?;
+        let mount_point = create_folder(&folder.join("mount"), ROOT_MODE)?;
+        let (folder, claim) = match &lasting {
+            Some(name) => {
+                self.lasting
+                    .claim(name, id, &image, provider.backend)
+                    .await?
+            }
+            None => (folder, Claim::Empty),
+        };
+        // The container may have changed the mode of its root.
+        let create = |name: &str| match claim {
+            Claim::Complete => Ok(folder.join(name)),
+            Claim::Empty => create_folder(&folder.join(name), ROOT_MODE),
+        };
         let (files, changes) = match provider.backend {
             Backend::Overlay => {
                 let (layers, upper, work) = (lease.folders(), create("upper")?, create("work")?);
@@ -256,10 +284,15 @@ impl Provisioner {
             }
             Backend::Copy => {
                 let copy = create("copy")?;
-                provider.store.copy(&lease, &copy).await?;
+                if claim == Claim::Empty {
+                    provider.store.copy(&lease, &copy).await?;
+                }
                 (ImageFiles::Copy(copy), None)
             }
         };
+        if let Some(name) = lasting.as_ref().filter(|_| claim == Claim::Empty) {
+            self.lasting.complete(name, &lease, provider.backend)?;
+        }
         self.leases()
             .entry(id.clone())
             .or_default()
@@ -267,6 +300,7 @@ impl Provisioner {
         container.record.change(|record| {
             record.images.used.push(image);
             record.images.changes.extend(changes);
+            record.images.lasting = lasting;
         })?;
         Ok(Provisioned {
             lease,
@@ -283,6 +317,7 @@ impl Provisioner {
     /// Removes the files of a container without processes, and releases its layers. Can be repeated. Blocks.
     pub(crate) fn remove(&self, id: &ContainerId) -> Result<(), RemoveError> {
         self.leases().remove(id);
+        self.lasting.leave(id);
         let folder = self.folder.join(id.as_str());
         // A copy that was just cancelled may have added a last file.
         let removed = remove_tree(&folder).or_else(|_| remove_tree(&folder));
@@ -295,6 +330,9 @@ impl Provisioner {
     pub(crate) fn recover(&self, running: &[Arc<Container>]) {
         for container in running {
             let used = container.record.get().images.used.clone();
+            if let Some(name) = &container.record.get().images.lasting {
+                self.lasting.adopt(name, &container.id);
+            }
             let stores = self.provider.iter().map(|provider| &provider.store);
             let leases = stores.flat_map(|store| used.iter().map(|it| store.lease(it.clone())));
             if !used.is_empty() {
@@ -336,12 +374,44 @@ impl Provisioner {
         Ok(provider.store.prune(&names).await?)
     }
 
+    /// Removes the images and lasting files that a disk which runs short can spare.
+    ///
+    /// # Errors
+    ///
+    /// Fails while the agent recovers, or if the store can't be changed.
+    pub async fn make_room(&self) -> Result<Pruned, ImageError> {
+        let Some(provider) = &self.provider else {
+            return Ok(Pruned::default());
+        };
+        if !self.is_recovered.load(Ordering::Acquire) {
+            return Err(ImageError::Recovering);
+        }
+        let lasting = self.lasting.clone();
+        crate::blocking::spawn(async move { lasting.expire() }).await;
+        Ok(provider.store.make_room().await?)
+    }
+
+    /// Has the lasting files of a container go with it.
+    pub fn discard_files(&self, id: &ContainerId) {
+        self.lasting.discard(id);
+    }
+
+    /// Removes lasting files, or has them go with their containers. Returns `false` while those are unknown. Blocks.
+    pub(crate) fn release(&self, ids: &BTreeSet<FilesId>) -> bool {
+        let is_recovered = self.is_recovered.load(Ordering::Acquire);
+        if is_recovered {
+            self.lasting.release(ids);
+        }
+        is_recovered
+    }
+
     /// Returns the numbers for the agent's metrics.
     pub fn counters(&self) -> ImageCounters {
         let store = self.provider.as_ref().map(|it| it.store.statistics());
         ImageCounters {
             store: store.unwrap_or_default(),
             remove_errors: self.remove_errors.load(Ordering::Relaxed),
+            lasting_files: self.lasting.len() as u64,
         }
     }
 }

@@ -134,6 +134,8 @@ pub enum Effect {
     /// Measure the space that containers take. The result is an
     /// [`Input::ContainersMeasured`](crate::Input::ContainersMeasured).
     MeasureContainers(Vec<ContainerId>),
+    /// Remove a container's changes to its image when it ends, even if they were to outlive it.
+    DiscardFiles(ContainerId),
     /// Remove the images that no container uses. The result is an
     /// [`Input::ImagesPruned`](crate::Input::ImagesPruned).
     PruneImages,

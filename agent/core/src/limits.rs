@@ -118,6 +118,9 @@ pub const MAX_REAP_INTERVAL: Duration = Duration::from_secs(1);
 /// Time that a command executor gets for killing its task, in addition to the grace period.
 pub const TASK_KILL_MARGIN: Duration = Duration::from_secs(10);
 
+/// Time for which the machine's shutdown stops tasks after those that depend on them. Then it stops all that are left.
+pub const ORDERED_SHUTDOWN_TIME: Duration = Duration::from_secs(120);
+
 /// Time between two rounds of the machine's shutdown.
 pub const MACHINE_SHUTDOWN_INTERVAL: Duration = Duration::from_secs(1);
 

@@ -11,6 +11,7 @@ pub(crate) mod files;
 mod full_disk;
 #[doc(hidden)]
 pub mod fuzzing;
+mod health_check;
 mod http;
 mod json;
 mod layer;

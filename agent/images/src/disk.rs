@@ -23,9 +23,12 @@ use crate::{Digest, Image, Name};
 /// Mode of the store. Layers contain devices and setuid programs, which the machine's users must not reach.
 const PRIVATE_MODE: u32 = 0o700;
 
-/// The version of new records. Those of version 0 lack the settings whose keys the image has in another case, and
-/// those up to version 1 lack `VOLUME` and `EXPOSE`.
-pub(crate) const RECORD_VERSION: u32 = 2;
+/// The version of new records. Those of version 0 lack the settings whose keys the image has in another case, those
+/// up to version 1 lack `VOLUME` and `EXPOSE`, and those up to version 2 lack the digest and `HEALTHCHECK`.
+pub(crate) const RECORD_VERSION: u32 = 3;
+
+/// The first version that has all settings which a task needs.
+pub(crate) const RUNNABLE_VERSION: u32 = 2;
 
 /// The result of a pull.
 #[derive(Serialize, Deserialize)]

@@ -37,6 +37,13 @@ pub struct Pruned {
     pub layers: u64,
 }
 
+/// The reason for a collection.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Occasion {
+    Request,
+    ShortDisk,
+}
+
 impl FromStr for GcConfig {
     type Err = InvalidInput;
 
@@ -94,10 +101,23 @@ impl Store {
     /// Fails if a name is invalid, or the store can't be changed.
     pub async fn prune(&self, excluded: &[String]) -> Result<Pruned, Error> {
         let excluded = excluded.iter().map(|name| name.parse::<Name>());
-        let mut excluded = excluded.collect::<Result<Vec<_>, _>>()?;
+        let excluded = excluded.collect::<Result<_, _>>()?;
+        self.collect(excluded, Occasion::Request).await
+    }
+
+    /// Prunes the store for a disk that runs short. Images that were named by their digest stay if they were used lately.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the store can't be changed.
+    pub async fn make_room(&self) -> Result<Pruned, Error> {
+        self.collect(Vec::new(), Occasion::ShortDisk).await
+    }
+
+    async fn collect(&self, mut excluded: Vec<Name>, occasion: Occasion) -> Result<Pruned, Error> {
         excluded.extend(self.options().gc.iter().flat_map(|it| it.excluded.clone()));
         let store = self.clone();
-        let pruned = on_thread(move || store.remove_unused(&excluded)).await;
+        let pruned = on_thread(move || store.remove_unused(&excluded, occasion)).await;
         pruned.map_err(|error| unusable(self.options(), &error))
     }
 
@@ -110,7 +130,7 @@ impl Store {
             tokio::time::sleep(config.watch_interval.max(MIN_WATCH_INTERVAL)).await;
             let result = match self.disk().free_fraction() {
                 Ok(free) if free > config.headroom => continue,
-                Ok(_) => self.prune(&[]).await,
+                Ok(_) => self.make_room().await,
                 Err(error) => Err(unusable(self.options(), &error)),
             };
             if let Err(error) = result {
@@ -119,7 +139,7 @@ impl Store {
         }
     }
 
-    fn remove_unused(&self, excluded: &[Name]) -> io::Result<Pruned> {
+    fn remove_unused(&self, excluded: &[Name], occasion: Occasion) -> io::Result<Pruned> {
         let disk = self.disk();
         let excluded: HashSet<_> = excluded.iter().map(|it| self.full_name(it)).collect();
         let (mut pruned, mut kept, mut taken) = (Pruned::default(), HashSet::new(), Vec::new());
@@ -127,8 +147,11 @@ impl Store {
         let leases = self.leases();
         for key in disk.records()? {
             let record = disk.record(&key).filter(|record| {
+                let is_spared = occasion == Occasion::ShortDisk && record.name.digest().is_some();
                 leases.contains_key(&record.image.id)
-                    || excluded.contains(&self.full_name(&record.name))
+                    || (is_spared && self.was_used_recently(&record.image.id))
+                    || (record.name.unpinned().iter().chain([&record.name]))
+                        .any(|it| excluded.contains(&self.full_name(it)))
             });
             match record {
                 Some(record) => kept.extend(record.image.layers),

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use extensions::images::HealthCheck;
 use serde::{Deserialize, Serialize};
 
-use crate::Digest;
+use crate::{Digest, Name};
 
 /// An image for this machine's platform.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,6 +16,9 @@ pub struct Image {
     pub layers: Vec<Digest>,
     /// The defaults for its containers.
     pub config: Config,
+    /// The digest under which its registry has it. `None` if it comes from a file, or from a record of release 1.13.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub digest: Option<Digest>,
 }
 
 /// The defaults for the containers of an image. Settings that the image lacks are empty.
@@ -39,4 +43,19 @@ pub struct Config {
     pub exposed_ports: Vec<String>,
     /// The image's labels.
     pub labels: BTreeMap<String, String>,
+    /// Its `HEALTHCHECK`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub health_check: Option<HealthCheck>,
+}
+
+impl Image {
+    /// Returns whether a digest in a name stands for this image.
+    pub fn has_digest(&self, digest: &Digest) -> bool {
+        self.id == *digest || self.digest.as_ref() == Some(digest)
+    }
+
+    /// Returns the name that always stands for this image, which `name` stands for now.
+    pub fn pinned_name(&self, name: &Name) -> Name {
+        name.pinned(self.digest.as_ref().unwrap_or(&self.id))
+    }
 }

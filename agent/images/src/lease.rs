@@ -60,6 +60,9 @@ impl Drop for Leased {
                 }
             }
         }
+        if !leases.contains_key(&self.image.id) {
+            self.store.note_use(&self.image.id);
+        }
     }
 }
 

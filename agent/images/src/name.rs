@@ -44,6 +44,21 @@ impl Name {
     pub fn digest(&self) -> Option<&Digest> {
         self.digest.as_ref()
     }
+
+    /// Returns the name without its digest, if it has both a tag and a digest.
+    pub fn unpinned(&self) -> Option<Self> {
+        (self.tag.is_some() && self.digest.is_some()).then(|| Self {
+            digest: None,
+            ..self.clone()
+        })
+    }
+
+    /// Adds a digest, unless the name has one.
+    pub(crate) fn pinned(&self, digest: &Digest) -> Self {
+        let mut name = self.clone();
+        name.digest.get_or_insert_with(|| digest.clone());
+        name
+    }
 }
 
 impl FromStr for Name {

@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 use tokio::sync::{Semaphore, watch};
 use tracing::{info, warn};
 
-use crate::disk::{RECORD_VERSION, Record};
+use crate::disk::{RECORD_VERSION, RUNNABLE_VERSION, Record};
 use crate::fetcher::Fetcher;
 use crate::protocol::{Order, PullOrder, Report};
 use crate::store::{lock, on_thread};
-use crate::{Digest, Error, Lease, Name, Progress, Store};
+use crate::{Digest, Error, Image, Lease, Name, Progress, Store};
 
 /// Maximum number of pulls that run at once. Others wait.
 const MAX_PULLS: usize = 8;
@@ -21,6 +21,8 @@ const MAX_PULLS: usize = 8;
 const ABANDONED_PULL_GRACE: Duration = Duration::from_secs(600);
 /// Time between two attempts to update an old record whose source fails. Each delays a task.
 const UPDATE_RETRY_INTERVAL: Duration = Duration::from_secs(600);
+/// Maximum time for which a request for a description waits for a registry that fails. A person waits for the answer.
+const DESCRIPTION_RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A request for an image.
 #[derive(Clone, Copy)]
@@ -33,8 +35,15 @@ pub struct Pull<'a> {
     pub secret: Option<&'a [u8]>,
 }
 
-/// The key of a record, and the ID of its image if the pull only updates that record.
-type JobKey = (Digest, Option<Digest>);
+/// The part of an image that is wanted.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Extent {
+    Description,
+    Layers,
+}
+
+/// The key of a record, the wanted part, and the ID of its image if the pull only updates that record.
+type JobKey = (Digest, Extent, Option<Digest>);
 
 /// The pulls that are under way.
 pub(crate) struct Pulls {
@@ -69,6 +78,7 @@ struct Job {
     key: Digest,
     name: Name,
     secret: Option<String>,
+    extent: Extent,
     /// The image of an old record, whose configuration is to be read again.
     stored: Option<Lease>,
     state: watch::Sender<PullState>,
@@ -84,6 +94,29 @@ impl Store {
     pub async fn pull(
         &self,
         pull: Pull<'_>,
+        on_progress: impl FnMut(Progress),
+    ) -> Result<Lease, Error> {
+        self.get(pull, Extent::Layers, on_progress).await
+    }
+
+    /// Returns the image that a name stands for, without pulling its layers.
+    ///
+    /// # Errors
+    ///
+    /// As for [`pull`](Self::pull).
+    pub async fn describe(
+        &self,
+        pull: Pull<'_>,
+        on_progress: impl FnMut(Progress),
+    ) -> Result<Image, Error> {
+        let lease = self.get(pull, Extent::Description, on_progress).await?;
+        Ok(lease.image().clone())
+    }
+
+    async fn get(
+        &self,
+        pull: Pull<'_>,
+        extent: Extent,
         mut on_progress: impl FnMut(Progress),
     ) -> Result<Lease, Error> {
         let name: Name = pull.name.parse()?;
@@ -94,13 +127,27 @@ impl Store {
         let secret = pull
             .secret
             .map(|it| String::from_utf8_lossy(it).into_owned());
-        let key = serde_json::to_vec(&(&self.options().source, &name, &secret));
-        let key = Digest::of(&key.map_err(|error| failed(error.to_string()))?);
-        let stored = match pull.cached.then(|| self.find(&key)).flatten() {
-            Some((lease, version)) if !self.needs_update(&key, version) => return Ok(lease),
+        let key = self.key(&name, secret.as_deref());
+        let key = key.map_err(|error| failed(error.to_string()))?;
+        let found = pull.cached.then(|| {
+            let own = self.find(&key, extent);
+            own.or_else(|| self.find_by_tag(&key, &name, secret.as_deref()))
+        });
+        let stored = match found.flatten() {
+            Some((lease, version)) if !self.needs_update(&key, version, extent) => {
+                return Ok(lease);
+            }
             found => found.map(|(lease, _)| lease),
         };
-        let mut states = self.join(key.clone(), name, secret, stored.clone());
+        let mut states = self.join(Job {
+            store: self.clone(),
+            key: key.clone(),
+            name,
+            secret,
+            extent,
+            stored: stored.clone(),
+            state: watch::Sender::new(PullState::Running(Progress::default())),
+        });
         let result = loop {
             let state = states.borrow_and_update().clone();
             match state {
@@ -124,40 +171,58 @@ impl Store {
         }
     }
 
-    /// Returns a stored image and the version of its record, if all its layers are there.
-    fn find(&self, key: &Digest) -> Option<(Lease, u32)> {
+    fn key(&self, name: &Name, secret: Option<&str>) -> serde_json::Result<Digest> {
+        let parts = serde_json::to_vec(&(&self.options().source, name, secret))?;
+        Ok(Digest::of(&parts))
+    }
+
+    /// Returns a stored image and the version of its record, if the store has as much of it as is wanted.
+    fn find(&self, key: &Digest, extent: Extent) -> Option<(Lease, u32)> {
         let record = self.disk().record(key)?;
         // The lease comes first, or a layer could be collected after it was seen.
         let lease = self.lease(record.image);
-        let layers = &lease.image().layers;
-        let is_complete = layers.iter().all(|layer| self.disk().has_layer(layer));
-        is_complete.then_some((lease, record.version))
+        let has_layers = || {
+            lease
+                .image()
+                .layers
+                .iter()
+                .all(|it| self.disk().has_layer(it))
+        };
+        (extent == Extent::Description || has_layers()).then_some((lease, record.version))
+    }
+
+    /// Finds an image with a digest under its tag, and gives it a record of its own, since the tag may move on.
+    fn find_by_tag(&self, key: &Digest, name: &Name, secret: Option<&str>) -> Option<(Lease, u32)> {
+        let (tag, digest) = (self.key(&name.unpinned()?, secret).ok()?, name.digest()?);
+        let (lease, version) = self.find(&tag, Extent::Layers)?;
+        let record = Record {
+            version,
+            name: name.clone(),
+            image: Some(lease.image())
+                .filter(|it| it.has_digest(digest))?
+                .clone(),
+        };
+        let staging = self.disk().create_staging();
+        if let Err(error) = staging.and_then(|it| self.disk().add_record(&it, key, &record)) {
+            warn!(image = %name, %error, "cannot record an image under its digest");
+        }
+        Some((lease, version))
     }
 
     /// Returns whether the configuration of a record with this version is to be read again now.
-    fn needs_update(&self, key: &Digest, version: u32) -> bool {
+    fn needs_update(&self, key: &Digest, version: u32, extent: Extent) -> bool {
         let mut failures = lock(&self.pulls().failed_updates);
         failures.retain(|_, time| time.elapsed() < UPDATE_RETRY_INTERVAL);
-        version < RECORD_VERSION && !failures.contains_key(key)
+        let needed = match extent {
+            Extent::Description => RECORD_VERSION,
+            Extent::Layers => RUNNABLE_VERSION,
+        };
+        version < needed && !failures.contains_key(key)
     }
 
-    /// Subscribes to the pull with this key, and starts it if there is none.
-    fn join(
-        &self,
-        key: Digest,
-        name: Name,
-        secret: Option<String>,
-        stored: Option<Lease>,
-    ) -> watch::Receiver<PullState> {
-        let (state, states) = watch::channel(PullState::Running(Progress::default()));
-        let job = Job {
-            store: self.clone(),
-            key,
-            name,
-            secret,
-            stored,
-            state,
-        };
+    /// Subscribes to an equal pull, or else starts this one.
+    fn join(&self, job: Job) -> watch::Receiver<PullState> {
+        let states = job.state.subscribe();
         let mut pulls = lock(&self.pulls().by_key);
         if let Some(state) = pulls.get(&job.job_key()) {
             return state.subscribe();
@@ -200,7 +265,7 @@ impl Job {
 
     fn job_key(&self) -> JobKey {
         let stored = self.stored.as_ref().map(|it| it.image().id.clone());
-        (self.key.clone(), stored)
+        (self.key.clone(), self.extent, stored)
     }
 
     /// Forgets the pull if its tasks have left, so that no other task joins it.
@@ -229,10 +294,14 @@ impl Job {
         // Declared first, so that it is removed after the fetcher has ended.
         let staging = disk.create_staging().map_err(unwritable)?;
         let mut fetcher = Fetcher::start(options)?;
+        let mut registries = options.registries.clone();
+        if self.extent == Extent::Description {
+            registries.retry_timeout = registries.retry_timeout.min(DESCRIPTION_RETRY_TIMEOUT);
+        }
         fetcher.send(&Order::Pull(Box::new(PullOrder {
             name: self.name.clone(),
             source: options.source.clone(),
-            registries: options.registries.clone(),
+            registries,
             stored: self.stored.as_ref().map(|it| it.image().id.clone()),
             docker_config: options.docker_config.clone(),
             secret: self.secret.clone(),
@@ -246,7 +315,8 @@ impl Job {
                 Report::Progress(progress) => self.publish(progress, &mut last_needed)?,
                 Report::Resolved(image) => {
                     let layers = &lease.insert(self.store.lease(*image)).image().layers;
-                    let missing = layers.iter().filter(|layer| !disk.has_layer(layer));
+                    let wanted = layers.iter().filter(|_| self.extent == Extent::Layers);
+                    let missing = wanted.filter(|layer| !disk.has_layer(layer));
                     let missing: BTreeSet<_> = missing.cloned().collect();
                     fetcher.send(&Order::Layers(missing.into_iter().collect()));
                 }

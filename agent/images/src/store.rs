@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use std::{fmt, io, thread};
 
 use tokio::sync::oneshot;
@@ -14,6 +14,10 @@ use crate::protocol::Order;
 use crate::pull::Pulls;
 use crate::whiteouts::Format;
 use crate::{Digest, Error, GcConfig, Lease, Registries, Source};
+
+/// Time after its last use, or after the agent's start, in which a disk that runs short keeps an image that was named by
+/// its digest. Its service is probably about to start again, and its registry may be down.
+const RECENT_USE: Duration = Duration::from_secs(1800);
 
 /// The settings of a store.
 #[derive(Clone)]
@@ -58,6 +62,9 @@ struct Shared {
     disk: Disk,
     /// The number of leases on each image and layer. A layer only leaves the store under this lock.
     leases: Mutex<HashMap<Digest, usize>>,
+    /// The recent ends of the last leases on images, by their IDs.
+    last_uses: Mutex<HashMap<Digest, Instant>>,
+    opened: Instant,
     pulls: Pulls,
     statistics: Mutex<Statistics>,
 }
@@ -78,6 +85,8 @@ impl Store {
             options,
             disk,
             leases: Mutex::default(),
+            last_uses: Mutex::default(),
+            opened: Instant::now(),
             pulls: Pulls::default(),
             statistics: Mutex::default(),
         })))
@@ -128,6 +137,19 @@ impl Store {
 
     pub(crate) fn leases(&self) -> MutexGuard<'_, HashMap<Digest, usize>> {
         lock(&self.0.leases)
+    }
+
+    /// Records that an image has lost its last lease.
+    pub(crate) fn note_use(&self, id: &Digest) {
+        let mut uses = lock(&self.0.last_uses);
+        uses.retain(|_, time| time.elapsed() < RECENT_USE);
+        uses.insert(id.clone(), Instant::now());
+    }
+
+    /// Returns whether an image has had a lease lately. Just after a reboot, any may have.
+    pub(crate) fn was_used_recently(&self, id: &Digest) -> bool {
+        let time = lock(&self.0.last_uses).get(id).copied();
+        time.unwrap_or(self.0.opened).elapsed() < RECENT_USE
     }
 
     pub(crate) fn statistics_mut(&self) -> MutexGuard<'_, Statistics> {

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::path::PathBuf;
 
+pub use extensions::image_settings::{Kept, Tmpfs};
 use serde::{Deserialize, Serialize};
 
 /// Everything that the launch helper does before it executes the command.
@@ -154,18 +155,6 @@ pub struct Root {
     pub kept: Vec<Kept>,
 }
 
-/// An uploaded file or folder that lives in a persistent volume, where containers may change it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Kept {
-    /// An ID that changes with its content.
-    pub upload: String,
-    /// The path in the sandbox at which the fetcher has unpacked it.
-    pub source: PathBuf,
-    /// Its path in the container, at or below that of a volume with `is_filled`.
-    pub target: PathBuf,
-}
-
 /// The files of an image, which one container can change. No path may contain a symbolic link.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ImageFiles {
@@ -272,22 +261,6 @@ impl fmt::Display for Source {
             Self::Tmpfs(_) => f.write_str("a tmpfs"),
         }
     }
-}
-
-/// The options of a folder in memory. The defaults are those of `docker run --tmpfs`.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Tmpfs {
-    /// Its size. By default half of the machine's memory.
-    pub megabytes: Option<u32>,
-    /// Its permission bits. By default those of the folder that it hides, or else 1777.
-    pub mode: Option<u32>,
-    /// The ID of its owner.
-    pub uid: u32,
-    /// The ID of its group.
-    pub gid: u32,
-    /// Whether programs in it can be executed.
-    pub exec: bool,
 }
 
 /// The bytes of a secret. `Debug` hides them.

@@ -176,6 +176,16 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "Containers whose copy of an image, or changes to it, could not be removed.",
     ),
     Description::gauge(
+        "containerizer/mesos/provisioner/lasting_files",
+        "agent_lasting_files",
+        "Containers whose changes to their image outlive their tasks.",
+    ),
+    Description::gauge(
+        "slave/image_requests",
+        "agent_image_requests",
+        "Requests of schedulers to find or pull an image that are under way, or have just ended.",
+    ),
+    Description::gauge(
         "containerizer/mesos/group_networks/lists",
         "agent_group_network_lists",
         "Networks of groups whose lists the agent has. At 1,000, it refuses further ones.",

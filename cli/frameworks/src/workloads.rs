@@ -78,6 +78,7 @@ pub(crate) fn put(name: Name, spec: Spec) -> Change {
 pub(crate) fn revision(version: Version, spec: Spec) -> Arc<Revision> {
     let config = version;
     Arc::new(Revision {
+        unresolved: None,
         version,
         config,
         spec,

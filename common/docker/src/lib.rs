@@ -4,7 +4,6 @@
 //! containers whose executor has ended, and removes them.
 
 pub mod credentials;
-pub mod declarations;
 pub mod limits;
 pub mod settings;
 

@@ -42,7 +42,7 @@ pub(super) fn details(
     if let Some(config) = &found.config
         && ImageRules::of(task.labels.as_ref()) == ImageRules::Docker
     {
-        labels.extend(engine::declarations::labels(
+        labels.extend(extensions::declarations::labels(
             config.volumes.as_deref().unwrap_or_default(),
             config.exposed_ports.as_deref().unwrap_or_default(),
         ));

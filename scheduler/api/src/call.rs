@@ -106,7 +106,8 @@ impl Call<'_> {
     }
 
     /// Returns the request that makes these changes, with the caller's `force`.
-    pub(crate) fn deploy(&self, changes: Vec<Change>) -> Result<request::Request, Error> {
+    pub(crate) fn deploy(&self, mut changes: Vec<Change>) -> Result<request::Request, Error> {
+        changes.extend(self.flag("pull", false)?.then_some(Change::PullImages));
         let force = self.flag("force", false)?;
         Ok(request::Request::Deploy {
             changes,

@@ -3,12 +3,12 @@
 use model::AgentId;
 use runtime::http::Response;
 use scheduler_core::request::{Adoption, Change, Expect, Request};
-use scheduler_core::spec::Service;
+use scheduler_core::spec::{Count, Service};
 use scheduler_core::state::{Owner, State, VolumeName, Workload};
 use scheduler_core::{Name, Timestamp, Version, join_arguments};
 use scheduler_formats::status::{
-    DeploymentStatus, Evacuation, InstanceAddresses, Receipt, RunInputs, Status, VersionStatus,
-    VolumeStatus,
+    DeploymentStatus, Evacuation, InstanceAddresses, OneOff, Receipt, RunInputs, Status,
+    VersionStatus, VolumeStatus,
 };
 use scheduler_formats::{Definition, Shown, differences, similar_name};
 use serde_json::json;
@@ -37,6 +37,9 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
             change(Change::Scale(scalable(state, path, count)?, count))
         }
         ("POST", ["restart", path @ ..]) => change(Change::Restart(service(state, path)?)),
+        ("POST", ["stop", path @ ..]) => switch(call, path, Change::Stop),
+        ("POST", ["start", path @ ..]) => switch(call, path, Change::Start),
+        ("POST", ["one-off", path @ ..]) => one_off(call, find(state, path)?),
         ("POST", ["rollback", path @ ..]) if is_group(state, path) => roll_back_group(call, path),
         ("POST", ["rollback", path @ ..]) => {
             let workload = find(state, path)?;
@@ -309,6 +312,55 @@ fn restart_group(call: &Call<'_>, group: &Name) -> Handled {
     )
 }
 
+/// Stops or starts a service, or all services of a group.
+fn switch(call: &Call<'_>, path: &[&str], change: fn(Name) -> Change) -> Handled {
+    let (state, group) = (call.state, name(path)?);
+    let names = match is_group(state, path) {
+        true => state
+            .services()
+            .map(|it| it.name.clone())
+            .filter(|it| it.is_within(&group))
+            .collect(),
+        false => vec![service(state, path)?],
+    };
+    let is_scaled_away = |change: &&Change| {
+        let service = |name| state.workload(name)?.spec().service();
+        matches!(change, Change::Start(name) if service(name).is_some_and(|it| it.count_when_started() == Count::Fixed(0)))
+    };
+    let changes: Vec<_> = names.into_iter().map(change).collect();
+    if let [only] = &changes[..]
+        && is_scaled_away(&only)
+    {
+        let message = format!("'{group}' is scaled to 0: `mesos scale` gives it instances");
+        return Err(Error::new(409, message));
+    }
+    change_group(call, &group, changes)
+}
+
+/// Defines the job in which `mesos exec --new` runs a command.
+fn one_off(call: &Call<'_>, workload: &Workload) -> Handled {
+    let spec = workload.serving_spec();
+    if spec.is_pod() {
+        return Err(Error::new(422, "A pod can't have a one-off container"));
+    }
+    let job = format!("{}-run-{:06x}", workload.name, call.now.0 % 0x100_0000);
+    let job = name(&[&job])?;
+    let own = |path: &str| spec.task.own_volumes().any(|(it, _)| it.path == path);
+    let mounts = spec
+        .task
+        .persistent_mounts()
+        .filter(|(it, data)| it.path.starts_with('/') && own(data));
+    let left_out = mounts.map(|(it, _)| it.path.clone()).collect();
+    let put = Change::Put {
+        name: job.clone(),
+        spec: Box::new(spec.one_off()),
+        expect: Expect::Absent,
+    };
+    Ok(Reply::after(call.deploy(vec![put])?, |_, _| {
+        Response::json(&OneOff { job, left_out })
+    }))
+}
+
 fn change_group(call: &Call<'_>, group: &Name, changes: Vec<Change>) -> Handled {
     if changes.is_empty() {
         return Err(Error::new(404, format!("'{group}' has no services")));
@@ -383,11 +435,17 @@ fn deploy(call: &Call<'_>) -> Handled {
     let misplaced = found.misplaced_volumes(call.state);
     let outside = found.outside_networks(call.state);
     let warnings = found.warnings.iter().chain(&unknown).chain(&misplaced);
+    let pulls = call.flag("pull", false)?;
+    let endangered = found.endangered_data(call.state, pulls);
     let warnings = warnings
         .chain(&outside)
+        .chain(&endangered)
         .map(|it| (it.path.clone(), it.message.clone()))
         .collect();
-    let changes = found.workloads.iter().map(|it| describe(it, call.state));
+    let changes = found
+        .workloads
+        .iter()
+        .map(|it| describe(it, call.state, pulls));
     let expect = if call.flag("create", false)? {
         Expect::Absent
     } else {
@@ -398,7 +456,12 @@ fn deploy(call: &Call<'_>) -> Handled {
 }
 
 /// Describes what a definition changes.
-fn describe(Definition { name, spec, .. }: &Definition, state: &State) -> String {
+fn describe(Definition { name, spec, .. }: &Definition, state: &State, pulls: bool) -> String {
+    let may_pull = spec.is_deployed()
+        && spec
+            .task
+            .image_like_docker()
+            .is_some_and(|it| pulls || it.force_pull);
     let kind = if spec.job().is_some() {
         "job"
     } else if spec.is_pod() {
@@ -411,6 +474,9 @@ fn describe(Definition { name, spec, .. }: &Definition, state: &State) -> String
         .map(|old| differences(old.spec(), spec))
     {
         None => format!("{name}: new {kind}"),
+        Some(lines) if lines.is_empty() && may_pull => {
+            format!("{name}: changes if its tag has a newer image")
+        }
         Some(lines) if lines.is_empty() => format!("{name}: unchanged"),
         Some(lines) => format!("{name}: changed\n  {}", lines.join("\n  ")),
     }

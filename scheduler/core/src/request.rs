@@ -263,6 +263,12 @@ pub enum Change {
     Scale(Name, u32),
     /// Replaces all instances of a service.
     Restart(Name),
+    /// Ends all instances of a service. It keeps its data, and remembers its count.
+    Stop(Name),
+    /// Gives a stopped service its count back.
+    Start(Name),
+    /// Lets the definitions and restarts of this request look for newer images.
+    PullImages,
     /// Restores a whole version, by default the latest one that differs in more than its scale.
     Rollback(Name, Option<Version>),
     /// The same, but keeps the number of instances of a service, and whether a job is disabled.

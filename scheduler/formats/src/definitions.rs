@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use scheduler_core::request::{Change, Expect};
 use scheduler_core::spec::{Network, Problem, Spec};
 use scheduler_core::state::{Runs, State};
-use scheduler_core::{Name, Timestamp};
+use scheduler_core::{Name, Timestamp, shell_word};
 use serde_json::Value;
 
 use crate::field::{Field, MAX_DEFINITIONS, MAX_FINDINGS, Reader};
 use crate::status::volume_moves::contradiction;
-use crate::{Finding, Origins, written};
+use crate::status::warnings::unkept_volumes;
+use crate::{Finding, Origins, differences, written};
 
 const NOT_PLAIN: &str = "must have no space and no '#': only the names of jobs may";
 
@@ -161,6 +162,24 @@ impl Definitions {
         let warning = |it: &Definition| {
             let message = contradiction(state.workloads.get(&it.name)?, &it.spec.task)?;
             Some(it.origins.locate(&problem("constraints", &message)))
+        };
+        self.workloads.iter().filter_map(warning).collect()
+    }
+
+    /// Returns a warning for each service whose running tasks have data in a `VOLUME` without a volume, if they are
+    /// going to be replaced. A deployment that `pulls` may replace any.
+    pub fn endangered_data(&self, state: &State, pulls: bool) -> Vec<Finding> {
+        let warning = |it: &Definition| {
+            let old = state.workload(&it.name)?;
+            let may_pull = pulls || it.spec.task.container.iter().any(|it| it.force_pull);
+            let paths = unkept_volumes(old).join(", ");
+            let is_replaced = may_pull || !differences(old.spec(), &it.spec).is_empty();
+            let message = format!(
+                "has data in {paths}, which ends with the running tasks. To save it, first run `mesos exec {} -- tar -c PATH`",
+                shell_word(it.name.as_str())
+            );
+            (is_replaced && !paths.is_empty())
+                .then(|| it.origins.locate(&problem("container/image", &message)))
         };
         self.workloads.iter().filter_map(warning).collect()
     }

@@ -11,10 +11,16 @@ use crate::{chronos, marathon, short, written};
 /// Maximum number of characters that are shown of a value.
 const MAX_SHOWN_CHARS: usize = 200;
 
+/// Number of characters that are shown of a digest: `sha256:` and 12 digits.
+const SHOWN_DIGEST_CHARS: usize = 19;
+
 /// Returns a line such as `mem: 32 -> 64` for each setting that differs. The keys are those of the
 /// short form if that can express both definitions, and else those of Marathon or Chronos.
 pub fn differences(old: &Spec, new: &Spec) -> Vec<String> {
-    let (mut old, mut new) = (old.clone(), as_successor(old, new));
+    let digests = [old, new].map(|it| Some(it.task.resolved_image()?.image.digest()));
+    let (old, new) = (old.as_written(), new.as_written());
+    let mut new = as_successor(&old, &new);
+    let mut old = old.into_owned();
     let [before, after] = [&mut old, &mut new].map(|it| std::mem::take(&mut it.task.files));
     let [expanded, expands] = [&mut old, &mut new].map(|it| {
         let usual = it.task.refers_to_addresses();
@@ -29,6 +35,13 @@ pub fn differences(old: &Spec, new: &Spec) -> Vec<String> {
     }
     if expanded && !expands && new.task.expands_addresses {
         lines.push("expand: true -> false, from the next start of an instance".to_owned());
+    }
+    if let [Some(before), Some(after)] = digests
+        && before != after
+    {
+        lines.push(format!(
+            "image's digest: {before:.SHOWN_DIGEST_CHARS$} -> {after:.SHOWN_DIGEST_CHARS$}"
+        ));
     }
     lines.extend(short::files::differences(&before, &after));
     lines.extend(of_image_rules(&old, &new).map(str::to_owned));
@@ -106,6 +119,7 @@ fn foreign_form(spec: &Spec) -> Value {
 fn as_successor(old: &Spec, new: &Spec) -> Spec {
     let mut new = new.clone();
     new.task.keep_service_ports(&old.task);
+    new.task.keep_replacing(&old.task);
     new.keep_image_rules(old);
     if let (Kind::Service(new), Some(before)) = (&mut new.kind, old.service()) {
         // Earlier releases have stored other values for these two, which users can't set or notice.
@@ -177,7 +191,7 @@ fn flatten(path: &str, value: &Value, settings: &mut Flat) {
     match (value, duration) {
         (_, Some(duration)) => _ = settings.insert(path.to_owned(), format!("{duration:?}")),
         (Value::Null, _) => {}
-        _ if path == "container.docker_defaults" => {}
+        _ if path == "container.docker_defaults" || path == "stopped" => {}
         _ if path == "edition" || path.ends_with(".task.edition") => {}
         (Value::Object(entries), _) => {
             for (key, value) in entries {

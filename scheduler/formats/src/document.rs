@@ -12,6 +12,7 @@ use std::hash::{DefaultHasher, Hasher as _};
 use serde_json::Value;
 use thiserror::Error;
 
+use self::events::Leniency;
 use crate::{Finding, hints};
 
 /// Maximum size of a document.
@@ -69,7 +70,7 @@ impl Document {
         let text = decode(bytes)?;
         let parsed = match text.trim_start().starts_with(['{', '[', '/']) {
             true => json::parse(&text).map_err(advise_on_json),
-            false => events::parse(&text, yaml::build),
+            false => events::parse(&text, Leniency::ClosingBrackets, yaml::build),
         };
         parsed.or_else(|cause| match hints::foreign::of_text(&text) {
             Some(advice) => error(1, advice),

@@ -32,6 +32,9 @@ pub struct Shown {
 impl Shown {
     /// Writes a version of a workload.
     pub fn new(workload: &Workload, revision: &Arc<Revision>) -> Self {
+        let mut written = Revision::clone(revision);
+        written.spec = revision.spec.as_written().into_owned();
+        let revision = &Arc::new(written);
         let spec = &revision.spec;
         if is_short_form(spec) {
             return Self {

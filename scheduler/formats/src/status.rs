@@ -21,7 +21,7 @@ use scheduler_core::state::{
     Availability, ContainerTask, Deployment, FinishedInstance, FinishedRun, Instance, Obstacle,
     Outcome, Phase, PortFault, RunResult, Stage, State, VolumeName, Workload,
 };
-use scheduler_core::{DeploymentId, Timestamp, shell_word};
+use scheduler_core::{DeploymentId, Name, Timestamp, shell_word};
 use serde::{Deserialize, Serialize};
 use task_names::shown_in;
 
@@ -70,6 +70,8 @@ pub struct Status {
     pub is_per_agent: bool,
     /// Whether it is a service that is scaled to 0.
     pub is_stopped: bool,
+    /// Whether `mesos stop` has done that, so that it starts with its next deployment.
+    pub remembers_count: bool,
     /// The number of a service's instances that have finished.
     pub finished: usize,
     /// A published port that can't be opened or may not work, with the cause.
@@ -106,6 +108,9 @@ pub struct Status {
     pub version: String,
     /// Its image and command.
     pub command: String,
+    /// The digest of the image that all its instances run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub image_digest: Option<String>,
     /// The TCP ports on which every agent offers it.
     pub published: Vec<u16>,
     /// The UDP ports on which every agent offers it.
@@ -232,6 +237,15 @@ pub struct Receipt {
     pub warnings: Vec<(String, String)>,
 }
 
+/// The answer to a request for a one-off container.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct OneOff {
+    /// The job whose run is that container. The client triggers it, and removes it.
+    pub job: Name,
+    /// The paths of the volumes that it lacks.
+    pub left_out: Vec<String>,
+}
+
 /// The arguments and variables of a run on request.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -334,6 +348,11 @@ impl Status {
                 .spec()
                 .service()
                 .is_some_and(|it| it.count == Count::Fixed(0)),
+            remembers_count: spec.service().is_some_and(|it| it.stopped.is_some()),
+            image_digest: spec
+                .task
+                .resolved_image()
+                .map(|it| it.image.digest().to_owned()),
             is_per_agent: spec.service().is_some_and(|it| it.count == Count::PerAgent),
             port_fault: fault.and_then(|fault| match fault {
                 PortFault::Taken { port, reason } => Some(format!("port {port}: {reason}")),
@@ -344,7 +363,10 @@ impl Status {
                 Some(PortFault::Network(fault)) => Some(network_faults::summary(fault)),
                 _ => None,
             },
-            image_warnings: warnings::of_image(workload),
+            image_warnings: warnings::of_unresolved_image(workload)
+                .into_iter()
+                .chain(warnings::of_image(workload))
+                .collect(),
             volume_warnings: warnings::of_volumes(&spec.task),
             demand: reasons::demand(workload, now),
             waits_for: reasons::awaited(workload),
@@ -541,7 +563,12 @@ fn finished_instance(instance: &FinishedInstance, now: Timestamp) -> InstanceSta
     InstanceStatus {
         task_id: instance.task_id.clone(),
         addresses: vec![instance.host.clone()],
-        state: "finished".to_owned(),
+        state: if instance.has_failed {
+            "failed"
+        } else {
+            "finished"
+        }
+        .to_owned(),
         problem: None,
         version: instance.version.to_string(),
         age: rough(now.since(instance.staged)),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use actors::scheduler_driver::CallError;
 use client::cluster::{Cluster, ClusterError};
+use extensions::images;
 use messages::v1::master::response::{GetAgents, get_agents};
 use messages::v1::offer::Operation;
 use messages::v1::{AgentId, Filters, OfferId, TaskId, TaskState, TaskStatus};
@@ -117,6 +118,10 @@ impl Leader {
                 context.link(&actor);
                 context.send(&actor, request);
             }
+            Effect::ResolveImage(agent, request) => {
+                context.send(&Pid::new(images::ACTOR, agent), request)
+            }
+            Effect::ReleaseFiles(agent, ids) => context.send(&Pid::new(images::ACTOR, agent), ids),
             Effect::ListTasks => self.list_tasks(context),
             Effect::ListAgents => self.list_agents(context),
             Effect::ListUnreachableAgents => self.list_unreachable_agents(context),

@@ -8,6 +8,7 @@ use std::time::Duration;
 use actors::scheduler_driver::{Refusal, SchedulerActor, SchedulerDriver};
 use client::http_client::Authorization;
 use daemon::{Batch, BatchActor};
+use extensions::images::{Released, Resolved};
 use messages::v1::scheduler::call::UpdateFramework;
 use messages::v1::{AgentId, FrameworkId, InverseOffer, Offer, TaskId, TaskStatus};
 use model::claims::ClaimReport;
@@ -285,6 +286,18 @@ impl Actor for Leader {
                 "The copies of volumes on an agent.",
                 |leader, from, described: Described, context| {
                     leader.feed(Input::Described(from.address, Some(described)), context);
+                },
+            )
+            .on(
+                "The image that an agent has found or pulled.",
+                |leader, from, answer: Resolved, context| {
+                    leader.feed(Input::ImageResolved(from.address, answer), context);
+                },
+            )
+            .on(
+                "The files of containers that an agent has removed.",
+                |leader, from, ids: Released, context| {
+                    leader.feed(Input::FilesReleased(from.address, ids), context);
                 },
             )
             .on_local(

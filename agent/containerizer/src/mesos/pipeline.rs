@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
+use extensions::image_settings::{ImageSettings, REQUIREMENT_URI};
 use launch::{Credentials, Input, LaunchInfo};
 use messages::v1::{self, DeviceAccess, RLimitInfo};
 use model::ids::ContainerId;
@@ -19,7 +20,6 @@ use model::ids::ContainerId;
 use super::Shared;
 use crate::container::{Container, Kind, LaunchedExecutor};
 use crate::containerizer::{ContainerConfig, LaunchError, Launched, Termination};
-use crate::image_settings::{ImageSettings, REQUIREMENT_URI};
 use crate::isolator::{Additions, NewContainer};
 use crate::isolators::VolumeLink;
 use crate::launcher::Helper;

@@ -101,7 +101,7 @@ impl Agent {
         }
         support::check_launch(&self.config, &request.executor, request.generated, tasks)?;
         self.check_reservations(tasks, &request.executor)?;
-        self.check_room()
+        self.check_room(tasks)
     }
 
     /// Checks that the agent has all dynamic reservations and volumes that the tasks use. If it has

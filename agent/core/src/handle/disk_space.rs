@@ -4,8 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use messages::v1::TaskState;
+use extensions::task::is_one_off;
 use messages::v1::task_status::Reason;
+use messages::v1::{TaskInfo, TaskState};
 use model::ids::ContainerId;
 use model::resources::{Resource, Resources};
 
@@ -166,7 +167,8 @@ impl Agent {
     }
 
     fn evict(&mut self, turn: &mut Turn<'_, '_>, id: &ContainerId, occupant: &Occupant) {
-        let (shortage, usage) = (self.shortage(), describe(occupant, &self.reserve.space()));
+        let space = self.reserve.space();
+        let (shortage, usage) = (self.shortage(), describe(occupant, &space));
         let message = format!("Evicted, because {shortage}. {usage}");
         let Some((framework_id, executor_id)) = self.owner_of(id) else {
             return;
@@ -180,15 +182,21 @@ impl Agent {
             reason: Reason::ContainerLimitationDisk,
             message,
         };
+        // Files that are not to blame stay for the task's next start.
+        let (used, lacks_inodes) = (occupant.used, space.lacks_inodes());
+        let size = |it: DiskAmount| if lacks_inodes { it.inodes } else { it.bytes };
+        if size(used.sandbox) > size(used.volumes) {
+            turn.push(Effect::DiscardFiles(id.clone()));
+        }
         executor.destroy(turn, termination);
         self.state.counters.executors_evicted += 1;
         self.cleanup.busy_since = None;
     }
 
     /// Refuses launches while the reserve is short. Otherwise a task that was evicted for its volume would
-    /// take a bit more of the reserve at each restart.
-    pub(crate) fn check_room(&self) -> Result<(), Refusal> {
-        if !self.state.has_disk_pressure {
+    /// take a bit more of the reserve at each restart. A person's one-off task starts, since it may free space.
+    pub(crate) fn check_room(&self, tasks: &[TaskInfo]) -> Result<(), Refusal> {
+        if !self.state.has_disk_pressure || tasks.iter().all(|it| is_one_off(it.labels.as_ref())) {
             return Ok(());
         }
         // Schedulers know a full disk by the system's words for it.
@@ -379,6 +387,10 @@ mod tests {
         assert!(world.launches().is_empty());
         let status = world.only_update().status;
         assert!(status.message().starts_with("No space left on device"));
+        let mut cleaner = command_task("cleaner", "true");
+        extensions::task::mark_one_off(&mut cleaner.labels);
+        world.run(cleaner);
+        assert_eq!(world.launches().len(), 1);
         check(&mut world, 100, &[]);
         world.run(command_task("late", "true"));
         assert_eq!(world.launches().len(), 1);

@@ -4,10 +4,11 @@
 //! The master has no message for this, and goes on offering the agent. So new launches wait, and are refused at
 //! doubling intervals. Immediate refusals would make a framework repeat its launch without a pause, and use up its retries.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use extensions::task::stop_before;
 use messages::v1::{self, task_status::Reason};
 use model::ids::{ContainerId, TaskId};
 
@@ -15,7 +16,7 @@ use crate::agent::Agent;
 use crate::effect::Effect;
 use crate::environment::shutdown_grace_period;
 use crate::handle::admission::Refusal;
-use crate::limits::{MACHINE_SHUTDOWN_INTERVAL, TASK_KILL_MARGIN};
+use crate::limits::{MACHINE_SHUTDOWN_INTERVAL, ORDERED_SHUTDOWN_TIME, TASK_KILL_MARGIN};
 use crate::state::{Executor, ExecutorPhase, PendingTermination};
 use crate::timer::Timer;
 use crate::turn::Turn;
@@ -53,6 +54,7 @@ impl Agent {
         // The further round leaves time to report the last ends, and to refuse their replacements.
         let is_done = is_empty && std::mem::replace(&mut shutdown.was_empty, true);
         shutdown.rounds = shutdown.rounds.saturating_add(1);
+        let is_ordered = MACHINE_SHUTDOWN_INTERVAL * shutdown.rounds <= ORDERED_SHUTDOWN_TIME;
         if is_empty || shutdown.rounds.is_power_of_two() {
             self.refuse_pending(turn);
         }
@@ -68,7 +70,12 @@ impl Agent {
             .filter(|executor| executor.phase != ExecutorPhase::Terminated)
             .cloned()
             .partition(|executor| executor.launched.values().any(|it| it.name == PROXY_TASK));
-        for executor in if others.is_empty() { proxies } else { others } {
+        let next = match others.is_empty() {
+            true => proxies,
+            false if is_ordered => without_dependants(others),
+            false => others,
+        };
+        for executor in next {
             self.stop_executor(turn, &executor);
         }
         turn.set_timer(Timer::MachineShutdown, MACHINE_SHUTDOWN_INTERVAL);
@@ -153,6 +160,24 @@ impl Agent {
     }
 }
 
+/// Returns the executors on whose tasks no other one depends. In a cycle, returns all.
+fn without_dependants(all: Vec<Arc<Executor>>) -> Vec<Arc<Executor>> {
+    let mut needed = BTreeSet::new();
+    for executor in &all {
+        let names = executor
+            .launched
+            .values()
+            .flat_map(|it| stop_before(it.labels.as_ref()));
+        needed.extend(names.map(|name| (&executor.framework_id, name)));
+    }
+    let is_needed = |executor: &Executor| {
+        let mut tasks = executor.launched.values();
+        tasks.any(|it| needed.contains(&(&executor.framework_id, it.name.as_str())))
+    };
+    let first: Vec<_> = all.iter().filter(|it| !is_needed(it)).cloned().collect();
+    if first.is_empty() { all } else { first }
+}
+
 #[cfg(test)]
 mod tests {
     use v1::TaskState;
@@ -216,6 +241,29 @@ mod tests {
         assert_eq!(ends.collect::<Vec<_>>(), [TaskState::TaskKilled; 2]);
         world.run(command_task("next", "true"));
         assert_eq!(world.launches().len(), 1);
+    }
+
+    #[test]
+    fn a_task_ends_before_those_that_it_depends_on() {
+        let mut world = World::registered();
+        let mut start = |name: &str, needs: &str| {
+            let mut task = command_task(name, "true");
+            task.name = name.to_owned();
+            extensions::task::mark_stop_before(&mut task.labels, [needs.to_owned()].into_iter());
+            world.run(task);
+            let container = world.launched(name);
+            world.subscribe(name);
+            container
+        };
+        let web = start("web", "db");
+        start("db", "cache");
+        start("cache", "db");
+        shut_down(&mut world);
+        assert_eq!(kills(&world), ["web"]);
+        world.update("web", "web", TaskState::TaskKilled, uuid(1));
+        world.exited(web, Termination::default());
+        next_round(&mut world);
+        assert_eq!(kills(&world), ["cache", "db"]);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::json;
+use super::{health_check, json};
 
 /// The media types of indexes and manifests, for the header `Accept`.
 pub(super) const MEDIA_TYPES: &str = "application/vnd.oci.image.index.v1+json, \
@@ -106,6 +106,7 @@ struct Defaults {
     volumes: Option<Value>,
     exposed_ports: Option<Value>,
     labels: Option<BTreeMap<String, String>>,
+    healthcheck: Option<Value>,
 }
 
 #[derive(Deserialize)]
@@ -218,7 +219,7 @@ impl ConfigFile {
             Some(Words::Many(words)) => words.into_iter().map(Option::unwrap_or_default).collect(),
             None => Vec::new(),
         };
-        // These sets only cause warnings, so one of another form must not keep an image from running.
+        // A set of another form must not keep an image from running.
         let keys = |set| match set {
             Some(Value::Object(set)) => set.into_iter().map(|(key, _)| key).collect(),
             _ => Vec::new(),
@@ -234,8 +235,14 @@ impl ConfigFile {
             volumes: keys(defaults.volumes),
             exposed_ports: keys(defaults.exposed_ports),
             labels: defaults.labels.unwrap_or_default(),
+            health_check: defaults.healthcheck.as_ref().and_then(health_check::parse),
         };
-        Ok(Image { id, layers, config })
+        Ok(Image {
+            id,
+            layers,
+            config,
+            digest: None,
+        })
     }
 }
 

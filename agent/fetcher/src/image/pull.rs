@@ -68,10 +68,17 @@ pub(super) fn run(
 fn resolve(origin: &dyn Origin, order: &PullOrder) -> io::Result<Resolved> {
     let stored = order.stored.as_ref().map(|id| origin.find(id));
     match stored.transpose()?.flatten() {
-        Some(image) => Ok(Resolved {
-            image,
-            blobs: Vec::new(),
-        }),
+        Some(mut image) => {
+            // Only the name leads to the manifest.
+            let named = origin.resolve().ok().map(|it| it.image);
+            image.digest = named
+                .filter(|it| it.id == image.id)
+                .and_then(|it| it.digest);
+            Ok(Resolved {
+                image,
+                blobs: Vec::new(),
+            })
+        }
         None => origin.resolve(),
     }
 }

@@ -7,7 +7,7 @@ use std::io::{self, ErrorKind, Read};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use images::{Digest, Image, Registry};
+use images::{Digest, Image, Name, Registry};
 use serde_json::Value;
 
 use super::context::PullContext;
@@ -73,16 +73,34 @@ impl Repository {
             .map_or_else(|| name.tag().to_owned(), Digest::to_string);
         let bytes = match read(endpoint, Document::Manifest, &version) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                return Err(explain_missing(endpoint, &version));
+                let by_tag = resolve_by_tag(endpoint, name);
+                return by_tag.ok_or_else(|| explain_missing(endpoint, &version));
             }
             bytes => bytes?,
         };
         if let Some(digest) = name.digest() {
             manifest::verify(&Digest::of(&bytes), digest)?;
         }
-        manifest::parse::<Manifest>("manifest", &bytes)?
-            .resolve(|document, digest| read(endpoint, document, &digest.to_string()))
+        follow(endpoint, &bytes)
     }
+}
+
+/// Finds the image that a manifest or an index leads to.
+fn follow(endpoint: &Endpoint, bytes: &[u8]) -> io::Result<Resolved> {
+    let mut resolved = manifest::parse::<Manifest>("manifest", bytes)?
+        .resolve(|document, digest| read(endpoint, document, &digest.to_string()))?;
+    resolved.image.digest = Some(Digest::of(bytes));
+    Ok(resolved)
+}
+
+/// Returns the image under a name's tag, if the name's digest stands for it. That digest may be the image's ID.
+fn resolve_by_tag(endpoint: &Endpoint, name: &Name) -> Option<Resolved> {
+    let bytes = read(endpoint, Document::Manifest, name.unpinned()?.tag()).ok()?;
+    let resolved = follow(endpoint, &bytes).ok()?;
+    resolved
+        .image
+        .has_digest(name.digest()?)
+        .then_some(resolved)
 }
 
 /// Reads the document with a tag or a digest.

@@ -52,17 +52,19 @@ struct Listed {
 
 impl Origin for SavedImage {
     fn resolve(&self) -> io::Result<Resolved> {
-        let has = |path: &str| self.members.contains_key(Path::new(path));
-        if self.name.digest().is_some() || has("index.json") && !has("manifest.json") {
-            self.resolve_oci()
-        } else if has("manifest.json") {
-            self.resolve_listed()
-        } else if has("repositories") {
-            self.resolve_legacy()
-        } else {
-            Err(io::Error::other(
-                "its file has no manifest: create it with `docker save`, not `docker export`",
-            ))
+        let Some(digest) = self.name.digest() else {
+            return self.resolve_tag();
+        };
+        // The digest after a tag may be the image's ID, which all layouts have.
+        match self.name.unpinned().and_then(|_| self.resolve_tag().ok()) {
+            Some(tagged) if tagged.image.id == *digest => Ok(tagged),
+            Some(tagged) if self.member(&blob_path(digest)).is_err() => {
+                Err(io::Error::other(format!(
+                    "its file has another image by now, with the ID {}",
+                    tagged.image.id
+                )))
+            }
+            _ => self.resolve_oci(Some(digest)),
         }
     }
 
@@ -148,6 +150,21 @@ impl SavedImage {
         })
     }
 
+    fn resolve_tag(&self) -> io::Result<Resolved> {
+        let has = |path: &str| self.members.contains_key(Path::new(path));
+        if has("manifest.json") {
+            self.resolve_listed()
+        } else if has("index.json") {
+            self.resolve_oci(None)
+        } else if has("repositories") {
+            self.resolve_legacy()
+        } else {
+            Err(io::Error::other(
+                "its file has no manifest: create it with `docker save`, not `docker export`",
+            ))
+        }
+    }
+
     fn resolve_listed(&self) -> io::Result<Resolved> {
         let list: Vec<Listed> = manifest::parse("manifest.json", &self.read("manifest.json")?)?;
         let list = list
@@ -161,9 +178,9 @@ impl SavedImage {
         )
     }
 
-    fn resolve_oci(&self) -> io::Result<Resolved> {
+    fn resolve_oci(&self, digest: Option<&Digest>) -> io::Result<Resolved> {
         let mut top: Manifest;
-        if let Some(digest) = self.name.digest() {
+        if let Some(digest) = digest {
             let bytes = self.read(&blob_path(digest));
             let bytes = bytes.map_err(about("only the OCI layout has manifests with digests"))?;
             manifest::verify(&Digest::of(&bytes), digest)?;
@@ -272,9 +289,15 @@ impl Read for Member {
 
 /// Returns the names that an image's file can have: with the tag, and without if that is `latest`.
 fn file_names(name: &Name) -> impl DoubleEndedIterator<Item = String> {
-    let name = name.to_string();
-    let short = name.strip_suffix(":latest").map(|it| format!("{it}.tar"));
-    [format!("{name}.tar")].into_iter().chain(short)
+    let whole = name.to_string();
+    let tagged = name.unpinned().map(|it| it.to_string());
+    let short = tagged
+        .as_ref()
+        .unwrap_or(&whole)
+        .strip_suffix(":latest")
+        .map(str::to_owned);
+    let names = [whole].into_iter().chain(tagged).chain(short);
+    names.map(|it| format!("{it}.tar"))
 }
 
 fn blob_path(digest: &Digest) -> String {

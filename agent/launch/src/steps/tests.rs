@@ -178,6 +178,7 @@ fn the_root_changes_after_all_mounts_and_before_privileges_are_dropped() {
         first_process: Some(vec!["first".into()]),
         may_be_root: false,
         kept: vec![Kept {
+            replaces: false,
             upload: "id".into(),
             source: "upload".into(),
             target: "/db/conf".into(),

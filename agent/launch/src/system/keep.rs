@@ -2,7 +2,8 @@
 //!
 //! As dpkg does for configuration files, it compares three versions of each path: that of the last upload, which a
 //! manifest in the volume lists, that of the new upload, and the present one. A path that is equal in both uploads is
-//! never touched. The manifest names the other paths before they change, so the next launch ends an update that broke off.
+//! never touched. Unless the upload [replaces](Kept::replaces) them, files that it lacks or that a container has changed
+//! are left, and stay in the manifest as they were. The manifest names the other paths before they change, so the next launch ends an update that broke off.
 
 mod manifest;
 #[cfg(test)]
@@ -10,10 +11,11 @@ mod tests;
 mod tree;
 
 use std::collections::BTreeSet;
-use std::io;
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{FileType, fstat, syncfs};
+use extensions::image_settings::{LEFT_FILES, LeftCause, LeftFiles};
+use rustix::fs::{FileType, Mode, OFlags, fstat, openat, syncfs};
 
 use self::manifest::{Content, Manifest, Stored, Version, Versions};
 use self::tree::Tree;
@@ -46,6 +48,8 @@ enum Action {
     Remove,
     /// The upload no longer has it, but a container has changed it.
     Retain,
+    /// The content stays, until an upload replaces it on purpose.
+    Withhold(LeftCause),
 }
 
 /// Decides about a path. `pending` is the content that an interrupted update was about to give it.
@@ -84,8 +88,13 @@ pub(super) fn keep(
         update,
         notes: Vec::new(),
         further_notes: 0,
+        left: LeftFiles::default(),
     };
     merge.run(volume)?;
+    if !merge.left.paths.is_empty() {
+        // The task's log names them too, so a full disk must not keep the task from starting.
+        let _ = update.writer.act(|| report(sandbox, &merge.left));
+    }
     // The copy only takes space, and ends with the sandbox anyway.
     let _ = update.writer.act(|| merge.upload.remove_all());
     if merge.further_notes > 0 {
@@ -94,6 +103,18 @@ pub(super) fn keep(
         merge.notes.push(line);
     }
     Ok(merge.notes)
+}
+
+/// Adds files to the list in the sandbox, from which `mesos deploy` names them.
+fn report(sandbox: &Place, left: &LeftFiles) -> io::Result<()> {
+    let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::APPEND | OFlags::CLOEXEC;
+    let flags = flags | OFlags::NOFOLLOW | OFlags::NONBLOCK;
+    let file = openat(&sandbox.0, LEFT_FILES, flags, Mode::from_raw_mode(0o644))?;
+    writeln!(
+        std::fs::File::from(file),
+        "{}",
+        serde_json::to_string(left)?
+    )
 }
 
 /// An update in progress.
@@ -106,6 +127,7 @@ struct Merge<'a> {
     update: &'a Update<'a>,
     notes: Vec<String>,
     further_notes: usize,
+    left: LeftFiles,
 }
 
 impl Merge<'_> {
@@ -146,19 +168,24 @@ impl Merge<'_> {
         last.pending = interrupted;
         // A folder is emptied before it is removed or replaced, and created before its content.
         let (written, removed): (Vec<_>, _) = changed.iter().partition(|it| new.contains_key(*it));
+        let mut next = Manifest::complete(upload, new.clone());
         for path in removed.into_iter().rev().chain(written) {
             let applied = writer.act(|| self.apply(path, &last, Version::of(&new, path)));
             let place = || self.place(path).display().to_string();
-            applied.map_err(|error| io::Error::other(format!("'{}': {error}", place())))?;
+            let action =
+                applied.map_err(|error| io::Error::other(format!("'{}': {error}", place())))?;
+            if let Action::Withhold(_) = action {
+                next.withhold(path, &last);
+            }
         }
         if !needs_manifest {
             return Ok(());
         }
         syncfs(open_folder(&volume.0, c".")?)?;
-        if is_empty {
+        if is_empty && next.upload.is_some() {
             return file.remove();
         }
-        file.write(&Manifest::complete(upload, new))
+        file.write(&next)
     }
 
     /// Lists the entries that a first upload replaces: empty ones, and the image's files. Returns `None` if it would
@@ -198,7 +225,7 @@ impl Merge<'_> {
         Manifest::complete(&self.update.files.upload, new.clone())
     }
 
-    fn apply(&mut self, path: &Path, last: &Manifest, new: Version) -> io::Result<()> {
+    fn apply(&mut self, path: &Path, last: &Manifest, new: Version) -> io::Result<Action> {
         let (before, pending) = (Version::of(&last.entries, path), last.pending.get(path));
         if pending.is_some() {
             self.volume.remove_leftover(path)?;
@@ -215,8 +242,11 @@ impl Merge<'_> {
             new.content,
             present.content,
         );
+        let action = self.spare(path, action, present.content)?;
         let place = self.place(path);
         match action {
+            Action::Withhold(LeftCause::Removed) if present.content == Content::Folder => {}
+            Action::Withhold(cause) => self.name_left(&place, cause),
             Action::Leave if is_like(before) && is_like(present) && !keeps_mode => {
                 self.volume.set_mode(path, mode)?;
             }
@@ -235,7 +265,43 @@ impl Merge<'_> {
                 }
             }
         }
-        Ok(())
+        Ok(action)
+    }
+
+    /// Withholds an action that would take something out of the volume, unless the upload may do that.
+    fn spare(&self, path: &Path, action: Action, present: Content) -> io::Result<Action> {
+        Ok(match action {
+            _ if self.update.files.replaces => action,
+            Action::Remove | Action::Retain => Action::Withhold(LeftCause::Removed),
+            Action::SaveAndReplace => Action::Withhold(LeftCause::Changed),
+            Action::Replace if self.is_in_way(path, present)? => {
+                Action::Withhold(LeftCause::Changed)
+            }
+            Action::Leave | Action::Replace | Action::Withhold(_) => action,
+        })
+    }
+
+    /// Returns whether a path is a folder with content, or lies below something that is no folder.
+    fn is_in_way(&self, path: &Path, present: Content) -> io::Result<bool> {
+        if present == Content::Folder {
+            return Ok(!is_empty(&self.volume.open(path)?)?);
+        }
+        for above in path.ancestors().skip(1) {
+            match self.volume.version(above)?.content {
+                Content::Absent => {}
+                found => return Ok(found != Content::Folder),
+            }
+        }
+        Ok(false)
+    }
+
+    fn name_left(&mut self, place: &Path, cause: LeftCause) {
+        if self.left.paths.len() < MAX_NOTES {
+            self.left.paths.push((place.display().to_string(), cause));
+        } else {
+            self.left.further += 1;
+        }
+        self.note(format!("{place:?} stays as it is: {cause}"));
     }
 
     /// Returns the path in the container of a path in the upload.

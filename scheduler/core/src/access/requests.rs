@@ -108,7 +108,7 @@ impl Rights {
             }
             _ => facts.settings.role_of(facts.store, name),
         };
-        if let Change::Put { name, .. } | Change::Scale(name, _) = change
+        if let Change::Put { name, .. } | Change::Scale(name, _) | Change::Start(name) = change
             && facts.settings.group_user(name).is_some()
             && let Some(role) = facts.settings.group_role(name)
             && *role != role_after(name)
@@ -136,10 +136,13 @@ impl Rights {
             }
             Change::Scale(name, _)
             | Change::Restart(name)
+            | Change::Stop(name)
+            | Change::Start(name)
             | Change::Remove(name)
             | Change::Retire(name)
             | Change::RemoveGroup(name)
             | Change::DestroyVolumes(name) => self.change(name),
+            Change::PullImages => Ok(()),
         }
     }
 
@@ -156,7 +159,7 @@ impl Rights {
     fn define(&self, name: &Name, spec: &Spec, facts: Facts<'_>) -> Result<(), Refusal> {
         let present = facts.store.workload(name).map(|it| it.spec());
         let is_kept = |old: &Spec| {
-            spec.has_same_instances(old)
+            spec.as_written().has_same_instances(&old.as_written())
                 && used_services(spec) == used_services(old)
                 && spec.jobs_before() == old.jobs_before()
                 && spec.job().map(|it| &it.arguments) == old.job().map(|it| &it.arguments)

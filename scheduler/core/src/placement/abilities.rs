@@ -1,5 +1,6 @@
-//! The abilities that a task needs of its agent, such as running images.
+//! The abilities and extensions that a task needs of its agent, such as running images.
 
+use extensions::Extension;
 use model::abilities::{ATTRIBUTE, Ability};
 
 use crate::spec::{Engine, Network, Task, VolumeSource};
@@ -12,7 +13,27 @@ impl Agent {
         if lacks_networks && task.private_network.is_some() {
             return Some(Shortage::Network);
         }
-        self.missing_ability(task).map(Shortage::Ability)
+        let extension = || self.missing_extension(task).map(Shortage::Extension);
+        self.missing_ability(task)
+            .map(Shortage::Ability)
+            .or_else(extension)
+    }
+
+    /// Returns whether it has an extension, if its release is known.
+    pub(crate) fn has(&self, extension: Extension) -> Option<bool> {
+        self.release.as_ref().map(|it| extension.is_in(it))
+    }
+
+    /// Returns an extension that a task needs, and that this agent is known to lack.
+    pub(crate) fn missing_extension(&self, task: &Task) -> Option<Extension> {
+        task.extension().filter(|it| self.has(*it) == Some(false))
+    }
+
+    /// Returns the words for its lack of an extension, with the remedy.
+    pub(crate) fn too_old_for(&self, extension: Extension) -> String {
+        let (host, since) = (&self.host, extension.since());
+        let release = self.release.as_deref().unwrap_or("an unknown release");
+        format!("the agent on {host} has {release}: upgrade it to Mesos {since} or later")
     }
 
     /// Returns whether a task needs no private network, or the agent has said that it can have one.
@@ -40,6 +61,23 @@ impl Agent {
             Engine::Docker => Some(Ability::Docker).filter(lacks),
             Engine::Any if !lacks(&Ability::Docker) => None,
             Engine::Any | Engine::Mesos => needs_without_docker(task).find(lacks),
+        }
+    }
+}
+
+impl Task {
+    /// Returns the latest extension that it needs of its agent.
+    pub(crate) fn extension(&self) -> Option<Extension> {
+        let resolved = self.resolved_image();
+        if resolved.is_some_and(|it| it.keeps_files || !it.image.has_manifest_digest()) {
+            Some(Extension::ResolvedImages)
+        } else if self.files.iter().any(|it| it.replaces) {
+            Some(Extension::ReplacedFiles)
+        } else {
+            let has_settings = !self.image_settings.is_empty()
+                || self.has_group_volumes()
+                || self.disks.values().any(|it| it.is_unsized);
+            has_settings.then_some(Extension::ImageSettings)
         }
     }
 }

@@ -58,6 +58,8 @@ fn docker(
         Network::Bridge => (docker_info::Network::Bridge, None),
         Network::Named(name) => (docker_info::Network::User, Some(name.as_str())),
     };
+    let resolved = container.resolved.as_ref().map(|it| &it.image);
+    let resolved = resolved.filter(|it| it.has_manifest_digest());
     let mapping = |it: network_info::PortMapping| docker_info::PortMapping {
         host_port: it.host_port,
         container_port: it.container_port,
@@ -66,7 +68,10 @@ fn docker(
     ContainerInfo {
         r#type: Type::Docker.into(),
         docker: Some(DockerInfo {
-            image: container.image.clone().unwrap_or_default(),
+            image: resolved
+                .map(|it| it.name.clone())
+                .or(container.image.clone())
+                .unwrap_or_default(),
             network: Some(mode.into()),
             port_mappings: mappings.into_iter().map(mapping).collect(),
             privileged: Some(container.privileged),
@@ -75,7 +80,7 @@ fn docker(
                 .iter()
                 .map(|(key, value)| parameter(key, value))
                 .collect(),
-            force_pull_image: Some(container.force_pull),
+            force_pull_image: Some(container.force_pull && resolved.is_none()),
             ..DockerInfo::default()
         }),
         network_infos: Vec::from_iter(name.map(|name| NetworkInfo {
@@ -89,7 +94,8 @@ fn docker(
 /// Returns a container of the Mesos containerizer, without volumes.
 pub(super) fn mesos(parts: &TaskParts<'_>, task: &Task) -> ContainerInfo {
     let image = task.container.as_ref().and_then(|container| {
-        let name = container.image.clone()?;
+        let resolved = container.resolved.as_ref().map(|it| it.image.name.clone());
+        let name = resolved.or(container.image.clone())?;
         Some(v1::Image {
             r#type: image::Type::Docker.into(),
             docker: Some(image::Docker {
@@ -97,7 +103,7 @@ pub(super) fn mesos(parts: &TaskParts<'_>, task: &Task) -> ContainerInfo {
                 config: container.pull_config.as_ref().map(|it| parts.secret(it)),
                 ..image::Docker::default()
             }),
-            cached: Some(!container.force_pull),
+            cached: Some(!container.force_pull || container.resolved.is_some()),
             appc: None,
         })
     });

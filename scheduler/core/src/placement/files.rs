@@ -7,13 +7,13 @@
 use std::borrow::Cow;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use extensions::image_settings::Kept;
 use imbl::OrdMap;
 use messages::v1::environment::{Variable, variable};
 use messages::v1::volume::Mode;
 use messages::v1::{TaskInfo, Volume, command_info};
 use model::sandbox::TASK_FILES_URI;
 use model::secrets::value_of;
-use model::uploads::ArchiveId;
 use serde::Serialize;
 
 use crate::Name;
@@ -83,25 +83,16 @@ pub(super) fn attach(
     });
 }
 
-/// An upload that the agent puts into a persistent volume.
-#[derive(Serialize)]
-pub(super) struct Kept<'a> {
-    upload: &'a ArchiveId,
-    /// Its path in the sandbox.
-    source: Cow<'a, str>,
-    /// Its path in the container.
-    target: &'a str,
-}
-
 /// Returns the files with `keep`, as the Mesos containerizer reads them.
-pub(super) fn kept(files: &[File]) -> Vec<Kept<'_>> {
+pub(super) fn kept(files: &[File]) -> Vec<Kept> {
     let kept = files
         .iter()
         .filter_map(|file| match (&file.content, file.changes) {
             (FileContent::Upload(upload), FileChanges::Kept) => Some(Kept {
-                upload,
-                source: file.sandbox_path(files),
-                target: &file.path,
+                upload: upload.to_string(),
+                source: file.sandbox_path(files).into_owned().into(),
+                target: file.path.clone().into(),
+                replaces: file.replaces,
             }),
             _ => None,
         });

@@ -3,41 +3,21 @@
 //! Settings travel in the fields of Mesos' protocol. For those without one, Docker gets parameters, and the Mesos
 //! containerizer a label.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use extensions::image_settings::{self, REQUIREMENT_URI};
 use messages::v1::linux_info::IpcMode;
 use messages::v1::r_limit_info::RLimit;
 use messages::v1::{self, ContainerInfo, TaskInfo, command_info};
-use serde::Serialize;
 
-use super::files::{self, Kept};
+use super::files;
 use super::task_info::TaskParts;
 use crate::spec::{
     Command, ImageSettings, Network, Probe, Tmpfs, Ulimit, Volume, VolumeSource, stable_hash,
 };
 
-/// The label with [`AgentSettings`].
-const LABEL: &str = "image_settings";
-
-/// A URI that agents since 1.13 leave out. Earlier ones fail at it, so no task starts without its settings.
-const REQUIREMENT_URI: &str = "/this-task-needs-an-agent-of-mesos-1.13-or-later";
-
 /// Maximum length of the part of a host name that comes from the workload's name.
 const MAX_NAME_CHARS: usize = 40;
-
-/// The settings as the Mesos containerizer reads them.
-#[derive(Serialize)]
-struct AgentSettings<'a> {
-    is_process_1: bool,
-    keeps_user: bool,
-    read_only: bool,
-    tmpfs: &'a BTreeMap<String, Tmpfs>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    kept: Vec<Kept<'a>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    working_dir: Option<&'a str>,
-}
 
 /// Completes a task that has its files, if it has an image with Docker's rules.
 pub(super) fn apply(parts: &TaskParts<'_>, info: &mut TaskInfo) {
@@ -72,19 +52,21 @@ pub(super) fn apply(parts: &TaskParts<'_>, info: &mut TaskInfo) {
     }
     // No image's author has written a shell command, and as process 1 its programs would ignore SIGTERM.
     let is_as_written = image.docker_defaults && !matches!(task.command, Command::Shell(_));
-    let for_agent = AgentSettings {
+    let for_agent = image_settings::ImageSettings {
         is_process_1: settings.init.map_or(is_as_written, |init| !init),
         keeps_user: image.docker_defaults,
         read_only: settings.read_only,
-        tmpfs: &settings.tmpfs,
+        tmpfs: settings
+            .tmpfs
+            .iter()
+            .map(|(path, it)| (path.into(), *it))
+            .collect(),
         kept,
-        working_dir: settings.working_dir.as_deref(),
+        working_dir: settings.working_dir.clone(),
+        lasting: parts.files.clone(),
     };
-    if image.docker_defaults || has_settings {
-        info.labels.get_or_insert_default().labels.push(v1::Label {
-            key: LABEL.to_owned(),
-            value: serde_json::to_string(&for_agent).ok(),
-        });
+    if image.docker_defaults || has_settings || parts.files.is_some() {
+        for_agent.mark(&mut info.labels);
     }
 }
 

@@ -58,6 +58,7 @@ impl Agent {
             port: None,
             ip: None,
             network_support: NetworkSupport::Unknown,
+            release: None,
         }
     }
 

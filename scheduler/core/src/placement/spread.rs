@@ -12,6 +12,9 @@ use crate::plan::StopReason;
 use crate::spec::Count;
 use crate::state::{Agent, Goal, Phase, Revision, Shortage, Workload};
 
+/// Number of failures in a row after which a task tries another agent, although its container's files stay behind.
+const MAX_FAILURES_AT_FILES: u32 = 10;
+
 /// The agents of a batch of offers, in the order of the offers.
 pub(crate) struct Candidates {
     agents: Vec<Arc<Agent>>,
@@ -27,6 +30,8 @@ pub(crate) struct Placing<'a> {
     targets: Option<Arc<BTreeSet<AgentId>>>,
     /// The agents to leave out while a claim makes room on others.
     pub(crate) broken: BTreeSet<AgentId>,
+    /// The number of containers on each agent whose files wait for a task.
+    vacancies: BTreeMap<AgentId, u32>,
     /// The workload's instances on each agent.
     loads: BTreeMap<AgentId, Load>,
     reputation: &'a dyn Fn(&AgentId) -> Reputation,
@@ -62,6 +67,8 @@ struct Load {
 /// The properties of an agent that are worth waiting for. The least is the best.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Rank {
+    /// Whether a container's files wait on another agent.
+    lacks_files: bool,
     failures: u32,
     staying: u32,
 }
@@ -130,6 +137,11 @@ impl<'a> Placing<'a> {
                 load.leaving += 1;
             }
         }
+        let mut vacancies = BTreeMap::new();
+        let vacant = workload.vacant_files(revision).map(|it| &it.1.agent);
+        for agent in vacant.filter(|it| reputation(it).failures < MAX_FAILURES_AT_FILES) {
+            *vacancies.entry(agent.clone()).or_default() += 1;
+        }
         let is_short = || loads.values().map(|it| it.staying).sum::<u32>() + 1 < workload.count();
         Self {
             targets: workload
@@ -139,6 +151,7 @@ impl<'a> Placing<'a> {
             constraints,
             is_per_agent,
             broken: BTreeSet::new(),
+            vacancies,
             loads,
             reputation,
             used: 0,
@@ -229,6 +242,9 @@ impl<'a> Placing<'a> {
         self.shortages.remove(&index);
         self.constraints.add(agent);
         self.loads.entry(agent.id.clone()).or_default().staying += 1;
+        if let Some(left) = self.vacancies.remove(&agent.id).filter(|it| *it > 1) {
+            self.vacancies.insert(agent.id.clone(), left - 1);
+        }
         self.used += 1;
         true
     }
@@ -257,6 +273,7 @@ impl<'a> Placing<'a> {
         let (load, reputation) = (self.load(agent), (self.reputation)(&agent.id));
         Preference {
             rank: Rank {
+                lacks_files: !self.vacancies.is_empty() && !self.vacancies.contains_key(&agent.id),
                 failures: reputation.failures,
                 staying: load.staying,
             },

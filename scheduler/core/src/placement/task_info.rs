@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use extensions::images::FilesId;
 use imbl::OrdMap;
 use messages::v1::environment::{Variable, variable};
 use messages::v1::health_check::{self, HttpCheckInfo, TcpCheckInfo};
@@ -36,6 +37,8 @@ pub(crate) struct TaskParts<'a> {
     pub(crate) variables: Variables,
     /// The numbers in those variables.
     pub(crate) used_ports: Vec<UsedPort>,
+    /// The ID under which its changes to the image outlive it.
+    pub(crate) files: Option<FilesId>,
     /// The run, if the task belongs to a job.
     pub(crate) run: Option<&'a Run>,
     pub(crate) secrets: &'a OrdMap<Name, Secret>,
@@ -78,8 +81,16 @@ pub(crate) fn task_info(parts: &TaskParts<'_>, resources: Vec<v1::Resource>) -> 
             value: Some(user.to_owned()),
         });
     }
-    if (spec.service()).is_some_and(|it| it.restart == Restart::OnFailure) {
+    if (spec.service()).is_some_and(|it| it.restart != Restart::Always) {
         model::own_exit::mark(&mut info.labels);
+    }
+    if spec.job().is_some_and(|it| it.is_one_off) {
+        extensions::task::mark_one_off(&mut info.labels);
+    }
+    // Marathon's clients compare the labels of their tasks.
+    if spec.task.container.iter().any(|it| !it.rules.is_apache()) || spec.uses().next().is_some() {
+        let needed = spec.dependencies().iter().chain(spec.uses());
+        extensions::task::mark_stop_before(&mut info.labels, needed.map(Name::task_name));
     }
     if let Some(container) = &spec.task.container {
         container.rules.mark(&mut info);

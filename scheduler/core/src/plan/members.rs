@@ -84,8 +84,13 @@ impl<'a> Member<'a> {
         })?;
         let cause = health.last_failure_cause.as_ref();
         let cause = cause.map(|it| format!(": {it}")).unwrap_or_default();
+        let image = workload.spec_of(self.instance).task.resolved_image();
+        let check = match image.is_some_and(|it| it.has_added_check) {
+            true => "its image's HEALTHCHECK",
+            false => "its health check",
+        };
         (self.instance.phase == Phase::Running)
-            .then(|| format!("a new instance has failed its health check {failures} times{cause}"))
+            .then(|| format!("a new instance has failed {check} {failures} times{cause}"))
     }
 
     /// Returns the cause if it has failed a health check as often as that check allows.

@@ -79,6 +79,8 @@ pub(crate) struct Situation<'a> {
 pub(crate) enum Wait {
     /// This service has to be rolled out first, or this job has to succeed.
     For(Name),
+    /// An image has to be found first. The text says how far that is.
+    Image(String),
     /// A job has not succeeded. The text says why.
     Failed(String),
 }
@@ -191,6 +193,7 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
         Some(Wait::For(other)) if matches!(workload.stage, Stage::Waiting { .. }) => {
             (Some(Obstacle::Dependency(other.clone())), own.progress)
         }
+        Some(Wait::Image(progress)) => (Some(Obstacle::Image(progress.clone())), own.progress),
         _ if is_unserved => (None, Progress::Ongoing),
         _ => (None, own.progress),
     };

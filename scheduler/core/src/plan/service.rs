@@ -204,7 +204,7 @@ impl<'a> Planner<'a, '_> {
     ) -> BTreeSet<&'a InstanceId> {
         let mut counted = BTreeSet::new();
         for (id, _) in self.workload.finished_with(self.target.config) {
-            if self.service.restart == Restart::OnFailure && counted.len() < most && may_count(id) {
+            if self.service.restart != Restart::Always && counted.len() < most && may_count(id) {
                 counted.insert(id);
             } else {
                 self.plan.forget_finished.push(id.clone());
@@ -447,6 +447,9 @@ impl<'a> Planner<'a, '_> {
     /// Returns the least number of available instances and the largest number of all during a
     /// rollout. They differ, since otherwise nothing could be replaced.
     fn capacity(&self) -> (usize, usize) {
+        if self.workload.restarts_in_place(self.target) {
+            return (self.wanted.saturating_sub(1), self.wanted.max(1));
+        }
         let (rollout, wanted) = (self.service.rollout, self.wanted as f64);
         // Without the tolerance, 100 × 0.07 would be rounded up to 8.
         let least = (wanted * rollout.min_healthy - 1e-9).ceil() as usize;
@@ -455,6 +458,12 @@ impl<'a> Planner<'a, '_> {
     }
 
     fn progress(&mut self, started: Option<Timestamp>) -> Progress {
+        if self.workload.has_failed_instance(self.target.config) {
+            let last = self.workload.last_failure.as_ref();
+            let message = last.map_or("", |failure| &failure.message);
+            let reason = format!("it has failed, and is not restarted: {message}");
+            return started.map_or(Progress::Ongoing, |_| Progress::Failed(reason));
+        }
         let is_good = |it: &Member<'_>| it.is_current && it.standing == Standing::Available;
         // As in Marathon, scaling waits only for the instances that it adds.
         let stable = self.workload.stable;

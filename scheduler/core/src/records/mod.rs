@@ -8,6 +8,7 @@
 //! | `workload/NAME@outcome/VERSION` | the end of that version's rollout |
 //! | `workload/NAME@instance/ID` | an instance |
 //! | `workload/NAME@finished/ID` | an instance that has finished |
+//! | `workload/NAME@files/ID` | the place of a container's files that outlive its task |
 //! | `copies/OWNER@INSTANCE/NAME` | a volume with its copies. That of a group has no instance |
 //! | `deployment/ID`, `group/NAME`, `volume/ID` | a deployment, a group, a discarded copy |
 //! | `given-up/TASK` | the time when a task was given up |
@@ -23,6 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
+use extensions::images::FilesId;
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use model::release::{NewerFormat, check_format};
@@ -47,7 +49,8 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// private networks, the settings, defaults and declarations of images, files at absolute paths, and checks without a shell.
 /// It also has jobs that run on deployment, finished instances, waits for a start, volumes of groups or without a size,
 /// and checks that only gate. Format 8 has added the records of volumes and of the tasks that were given up.
-const FORMAT: u32 = 8;
+/// Format 9 has added resolved images and their gate, the files of containers, stopped services, and `restart: never`.
+const FORMAT: u32 = 9;
 
 /// Earlier formats stored the copies of volumes with instances.
 const FIRST_FORMAT_WITH_VOLUMES: u32 = 8;
@@ -312,6 +315,14 @@ fn workload_changes(
         ));
     }
     let [before, after] =
+        [old, new].map(|it| it.map(|it| it.container_files.clone()).unwrap_or_default());
+    for (id, _, files) in differences(&before, &after) {
+        writes.push(Write::json(
+            format!("workload/{name}@files/{}", id.as_str()),
+            files,
+        ));
+    }
+    let [before, after] =
         [old, new].map(|it| it.map(|it| it.instances.clone()).unwrap_or_default());
     for (id, old, new) in differences(&before, &after) {
         if old.map(|it| durable(it)) != new.map(|it| durable(it)) {
@@ -494,6 +505,11 @@ fn load_workload(
         let id = key.split_once("@finished/").unwrap_or_default().1;
         finished.insert(id.into(), parse(key, value)?);
     }
+    let mut container_files = OrdMap::new();
+    for (key, value) in below("files") {
+        let id = FilesId::try_from(key.rsplit('/').next().unwrap_or_default().to_owned());
+        container_files.insert(id.map_err(|error| damaged(key, error))?, parse(key, value)?);
+    }
     let mut outcomes = OrdMap::new();
     for (key, value) in below("outcome") {
         let version = key.rsplit('/').next().unwrap_or_default();
@@ -510,6 +526,7 @@ fn load_workload(
         instances,
         spares: record.spares,
         finished,
+        container_files,
         used_ports: record.used_ports,
         former_ports: record.former_ports,
         is_removed: record.is_removed,

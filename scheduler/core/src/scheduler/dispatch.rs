@@ -77,6 +77,8 @@ impl Scheduler {
             Input::Described(agent, described) => {
                 self.description_handler().described(agent, described, turn)
             }
+            Input::ImageResolved(agent, answer) => self.images.record(agent, answer),
+            Input::FilesReleased(agent, ids) => self.images.record_release(agent, &ids),
             Input::UnreachableAgents(hosts) => restore::set_absent_agents(store, agents, hosts),
             Input::Tasks(tasks) => {
                 self.unknown_tasks.record(store, &tasks);
@@ -211,7 +213,7 @@ impl Scheduler {
             }
             Timer::Router(agent) => self.network_handler().expire(agent),
             Timer::SearchCopies => self.descriptions.want_list(),
-            Timer::ListAgents | Timer::ReportsDue | Timer::Describe(_) => {}
+            Timer::ListAgents | Timer::ReportsDue | Timer::Describe(_) | Timer::ImageRequests => {}
         }
     }
 
@@ -226,6 +228,7 @@ impl Scheduler {
             self.ports.shift(step);
             self.routers.shift(step);
             self.descriptions.shift(step);
+            self.images.shift(step);
             self.launch_queue.shift(step);
         }
         if self.clock.was_paused(turn.timers.next_due(), turn.now) {
@@ -239,6 +242,15 @@ impl Scheduler {
             settings: &self.settings,
             ports: &self.ports,
         }
+    }
+
+    pub(super) fn review_images(&mut self, turn: &mut Turn<'_, '_>) {
+        let mut deployer = Deployer {
+            store: &mut self.store,
+            settings: &self.settings,
+            ports: &self.ports,
+        };
+        deployer.review_images(&self.agents, &mut self.images, turn);
     }
 
     pub(super) fn network_handler(&mut self) -> NetworkHandler<'_> {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
+use extensions::images::{Release, Released, Resolve, Resolved};
 use messages::v1::master::response::get_agents;
 use messages::v1::offer::Operation;
 use messages::v1::quota::QuotaConfig;
@@ -55,6 +56,10 @@ pub enum Input {
     NetworksReported(SocketAddr, Option<group_network::Report>),
     /// The answer of the agent at this address to [`Effect::Describe`]. `None` if it has no actor for that.
     Described(SocketAddr, Option<Described>),
+    /// An answer of the agent at this address to [`Effect::ResolveImage`].
+    ImageResolved(SocketAddr, Resolved),
+    /// The answer of the agent at this address to [`Effect::ReleaseFiles`].
+    FilesReleased(SocketAddr, Released),
     /// The result of [`Effect::ListUnreachableAgents`], with their hosts. Empty if the master can't name them.
     UnreachableAgents(BTreeMap<AgentId, String>),
     /// The result of [`Effect::ListTasks`]. Empty if the master did not tell.
@@ -98,6 +103,10 @@ pub enum Effect {
     ListTasks,
     /// Sends descriptions of copies, or only a question, to the agent at this address.
     Describe(SocketAddr, Describe),
+    /// Asks the agent at this address to find or pull an image.
+    ResolveImage(SocketAddr, Resolve),
+    /// Lets the agent at this address remove the files of containers.
+    ReleaseFiles(SocketAddr, Release),
     /// Runs a health or readiness check.
     Probe(CheckId, ProbeRequest),
     /// Sends the address lists to the proxies, now and whenever one connects anew.

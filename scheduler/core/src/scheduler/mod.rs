@@ -30,8 +30,8 @@ use crate::state::State;
 use changes::Changed;
 use clock::{Clock, ClockStep};
 use parts::{
-    Agents, Descriptions, Failures, LaunchQueue, OpenClaims, PlanQueue, Ports, Routers, Session,
-    Volumes,
+    Agents, Descriptions, Failures, ImageRequests, LaunchQueue, OpenClaims, PlanQueue, Ports,
+    Routers, Session, Volumes,
 };
 use turn::{Timer, Timers, Turn};
 
@@ -53,6 +53,7 @@ pub struct Scheduler {
     volumes: Volumes,
     descriptions: Descriptions,
     unknown_tasks: handle::UnknownTasks,
+    images: ImageRequests,
     ports: Ports,
     routers: Routers,
     plan_queue: PlanQueue,
@@ -90,6 +91,7 @@ impl Scheduler {
             agents,
             failures: Failures::default(),
             volumes,
+            images: ImageRequests::default(),
             ports,
             routers: Routers::default(),
             plan_queue: PlanQueue::default(),

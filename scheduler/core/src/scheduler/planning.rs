@@ -9,13 +9,13 @@ use runtime_core::Env;
 
 use super::handle::claims::Claimer;
 use super::handle::{
-    claims, deployments, plans, proxies, rebalancing, reconciliation, restore, rollouts, runs,
-    used_ports, volumes,
+    claims, deployments, images, plans, proxies, rebalancing, reconciliation, restore, rollouts,
+    runs, used_ports, volumes,
 };
 use super::needs::Needs;
 use super::situation::fit::Fit;
 use super::{Changed, Clock, Effect, Input, Scheduler, Timer, Turn, situation};
-use crate::plan::{Progress, plan};
+use crate::plan::{Progress, Wait, plan};
 use crate::{Name, Timestamp};
 
 impl Scheduler {
@@ -26,9 +26,12 @@ impl Scheduler {
             self.descriptions.send(&mut self.store, &self.agents, turn);
         }
         self.plan_changed(turn);
+        self.review_images(turn);
+        self.plan_changed(turn);
         proxies::narrow_inherited_routes(&self.store, &self.session, &mut self.ports, turn.now);
         proxies::update_service(&mut self.store, &self.settings, &self.ports, turn);
         self.plan_changed(turn);
+        self.images.send(turn);
         let routing = self.ports.take_routing(&self.store);
         turn.effects.extend(routing.map(Effect::Route));
         if let Some(framework) = &self.store.framework_id {
@@ -99,6 +102,7 @@ impl Scheduler {
             self.failures.take_changes(),
             self.volumes.take_changes(),
             self.descriptions.take_changes(),
+            self.images.take_changes(),
             self.ports.take_changes(),
             self.routers.take_changes(),
         ];
@@ -119,7 +123,11 @@ impl Scheduler {
         // These steps change the workload, and so come before its plan, which only reads it.
         runs::advance(store, name, turn);
         volumes::discard_wiped(store, name, turn.now);
-        let wait = rollouts::start_unless_waiting(store, name, turn.now);
+        images::release_files(store, &mut self.images, name, turn);
+        let mut wait = rollouts::start_unless_waiting(store, name, turn.now);
+        if let Some(Wait::Image(progress)) = &mut wait {
+            self.images.progress(name).clone_into(progress);
+        }
         rebalancing::advance(store, &self.settings, &self.agents, name, turn.now);
         used_ports::assign(store, &self.ports, name);
         let Some(workload) = &store.workloads.get(name).cloned() else {

@@ -33,6 +33,9 @@ pub struct File {
     /// The fate of the task's changes to it.
     #[serde(default, skip_serializing_if = "FileChanges::are_lost")]
     pub changes: FileChanges,
+    /// Whether a kept upload also removes the files that it no longer has, and replaces those that a task has changed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replaces: bool,
 }
 
 /// The fate of a task's changes to one of its files.

@@ -38,6 +38,9 @@ impl Task {
         {
             all.push(self.ports.iter().map(|it| it.loopback).collect());
         }
+        if let Some((all, resolved)) = parts.as_array_mut().zip(self.resolved_image()) {
+            all.push(json!(resolved.image.name));
+        }
         // Tasks of earlier releases have none, and keep their fingerprints.
         if self.image_settings.is_empty() {
             parts

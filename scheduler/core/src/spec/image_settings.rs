@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use messages::v1::r_limit_info::r_limit::Type;
 use serde::{Deserialize, Serialize};
 
+use super::Tmpfs;
+
 /// The settings of a task's image. They need Docker's rules.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -32,22 +34,6 @@ impl ImageSettings {
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
-}
-
-/// The options of a folder in memory. Agents read them under these names.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Tmpfs {
-    /// Its size. By default half of the machine's memory.
-    pub megabytes: Option<u32>,
-    /// Its permission bits. By default those of the folder that it hides, or else 1777.
-    pub mode: Option<u32>,
-    /// The ID of its owner.
-    pub uid: u32,
-    /// The ID of its group.
-    pub gid: u32,
-    /// Whether programs in it can be executed.
-    pub exec: bool,
 }
 
 /// A resource limit of a process, see getrlimit(2).

@@ -36,6 +36,9 @@ pub struct Job {
     /// Text that follows a shell command in the runs that have no arguments of their own.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub arguments: Option<String>,
+    /// Whether a person runs a command in its task, which then starts on a full disk, too.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_one_off: bool,
 }
 
 /// The cause of a job's runs.
@@ -77,6 +80,7 @@ impl Default for Job {
             soft_error: false,
             high_priority: false,
             arguments: None,
+            is_one_off: false,
         }
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Checker, HealthCheck, ReadinessCheck};
+use super::{Checker, HealthCheck, ImageCheck, ReadinessCheck};
 use crate::Name;
 
 /// A workload whose instances are kept running. The defaults are those of the short form.
@@ -38,6 +38,15 @@ pub struct Service {
     /// The ends after which an instance is replaced.
     #[serde(skip_serializing_if = "Restart::is_always")]
     pub restart: Restart,
+    /// The use of its image's `HEALTHCHECK`.
+    #[serde(skip_serializing_if = "ImageCheck::is_default")]
+    pub image_check: ImageCheck,
+    /// Whether a container's changes to its resolved image outlive its task, for the next one on that agent.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_files: bool,
+    /// The count to which `mesos start` returns, while the service is stopped.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stopped: Option<Count>,
 }
 
 /// The ends after which an instance is replaced.
@@ -48,6 +57,8 @@ pub enum Restart {
     Always,
     /// All but its own exit with status 0, with which it has finished.
     OnFailure,
+    /// All but its own exit, with which it has finished or failed.
+    Never,
 }
 
 impl Restart {
@@ -83,6 +94,9 @@ pub struct Rollout {
     pub progress_timeout: Option<Duration>,
     /// Whether a failed deployment returns to the latest version that was deployed successfully.
     pub auto_revert: bool,
+    /// Whether it doesn't return once a later version has started on a writable volume.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub spares_data: bool,
     /// Number of new instances that run beside the old ones until a user promotes them.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub canary: u32,
@@ -131,6 +145,21 @@ impl Service {
             && self.rollout.max_over == 0.0
     }
 
+    /// Returns its count, or the one that it had before it was stopped.
+    pub fn count_when_started(&self) -> Count {
+        self.stopped.unwrap_or(self.count)
+    }
+
+    pub(crate) fn stop(&mut self) {
+        if self.count != Count::Fixed(0) {
+            (self.stopped, self.count) = (Some(self.count), Count::Fixed(0));
+        }
+    }
+
+    pub(crate) fn start(&mut self) {
+        (self.count, self.stopped) = (self.count_when_started(), None);
+    }
+
     /// Returns the index of the health check that the agent runs. A Mesos task has at most one, and
     /// the scheduler can't run commands.
     pub fn agent_check(&self) -> Option<usize> {
@@ -154,6 +183,9 @@ impl Default for Service {
             jobs: Vec::new(),
             until_started: BTreeSet::new(),
             restart: Restart::Always,
+            image_check: ImageCheck::default(),
+            keeps_files: false,
+            stopped: None,
         }
     }
 }
@@ -168,6 +200,7 @@ impl Default for Rollout {
             max_failures: Some(3),
             progress_timeout: Some(Duration::from_secs(600)),
             auto_revert: true,
+            spares_data: false,
             canary: 0,
         }
     }

@@ -6,7 +6,10 @@ use std::time::Duration;
 use model::image_rules::ImageRules;
 use serde::{Deserialize, Serialize};
 
-use super::{DiskChoice, Edition, File, ImageSettings, Pod, PrivateNetwork, Volume, VolumeSource};
+use super::{
+    DiskChoice, Edition, File, ImageSettings, Pod, PrivateNetwork, ResolvedImage, Volume,
+    VolumeSource,
+};
 use crate::Name;
 
 /// The template of a workload's tasks.
@@ -132,7 +135,8 @@ pub struct Container {
     pub engine: Engine,
     /// The Docker image. Only [`Engine::Mesos`] works without one.
     pub image: Option<String>,
-    /// Whether to pull the image even if the agent has it.
+    /// Whether to ask the registry even if the agent has the image: at each deployment and restart if the image is
+    /// resolved, and otherwise at each start.
     pub force_pull: bool,
     /// Whether it runs as with `docker run --privileged`. Needs [`Engine::Docker`].
     pub privileged: bool,
@@ -148,6 +152,9 @@ pub struct Container {
     /// Like the rules, this changes only with a rollout, so it is `false` in what releases before 1.13 have stored.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub docker_defaults: bool,
+    /// The image that its name stood for when it was deployed. Only the scheduler sets it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resolved: Option<Box<ResolvedImage>>,
 }
 
 /// The filter of system calls and the IPC namespace of a container. The defaults are the agent's.

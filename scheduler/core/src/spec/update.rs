@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
 
-use super::{HostPort, Network, Port, Task};
+use super::{File, FileChanges, HostPort, Network, Port, Task};
 
 /// The service ports that the scheduler assigns, as Marathon does.
 pub(crate) const SERVICE_PORTS: RangeInclusive<u16> = 10_000..=20_000;
@@ -64,6 +64,18 @@ impl Task {
         let open = self.ports.iter_mut().filter(|it| it.needs_service_port());
         for (port, number) in open.zip(former) {
             port.service = number;
+        }
+    }
+
+    /// Lets the uploads that `old` has, too, go on replacing files. They have done so already, and no instance restarts.
+    pub fn keep_replacing(&mut self, old: &Self) {
+        for file in self
+            .files
+            .iter_mut()
+            .filter(|it| it.changes == FileChanges::Kept)
+        {
+            let is_same = |it: &File| it.path == file.path && it.content == file.content;
+            file.replaces |= old.files.iter().any(|it| it.replaces && is_same(it));
         }
     }
 

@@ -30,7 +30,7 @@ const MAX_AMOUNT: f64 = 1e12;
 const MIN_CHECK_TIME: Duration = Duration::from_millis(100);
 
 /// Maximum number of failures that a check tolerates if it doesn't kill. Executors report only the first 800 of a series.
-const MAX_UNHEALTHY_AFTER: u32 = 500;
+pub(super) const MAX_UNHEALTHY_AFTER: u32 = 500;
 
 /// A mistake in a definition.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -298,10 +298,10 @@ impl Problems {
             "rollout/canary",
             "can't run beside a singleton, persistent volumes, or an instance on each agent",
         );
-        if service.restart == Restart::OnFailure {
-            let message = "can't be 'on-failure' for an instance on each agent";
+        if service.restart != Restart::Always {
+            let message = "can't be 'on-failure' or 'never' for an instance on each agent";
             self.require(service.count != Count::PerAgent, "restart", message);
-            let message = "needs the Mesos containerizer for 'on-failure': Docker doesn't tell whether it has \
+            let message = "needs the Mesos containerizer for 'on-failure' and 'never': Docker doesn't tell whether it has \
                            stopped a container itself";
             self.require(task.engine() == Engine::Mesos, "restart", message);
         }

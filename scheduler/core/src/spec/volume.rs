@@ -82,6 +82,13 @@ pub struct GroupVolume<'a> {
     pub megabytes: Option<u64>,
 }
 
+impl Volume {
+    /// Returns the folder in the sandbox for an instance's persistent volume at an absolute path.
+    pub fn folder_for(path: &str) -> String {
+        path.trim_matches('/').replace('/', "-")
+    }
+}
+
 impl GroupVolume<'_> {
     /// The rule for names, as part of an error message.
     pub const NAME_RULE: &'static str = "a name of up to 100 letters, digits, '-', '_' and '.'";
@@ -126,6 +133,13 @@ impl Task {
             }),
             _ => None,
         })
+    }
+
+    /// Returns whether it may change the data of any persistent volume.
+    pub fn writes_to_volumes(&self) -> bool {
+        let own = self.own_volumes().map(|(it, _)| it);
+        own.chain(self.group_volumes().map(|it| it.folder))
+            .any(|it| !it.read_only)
     }
 
     /// Returns whether it uses a volume of its group.

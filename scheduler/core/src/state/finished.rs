@@ -1,4 +1,4 @@
-//! The instances of a service with `restart: on-failure` that have done their work.
+//! The instances of a service with `restart: on-failure` or `never` that have done their work.
 
 use model::TaskId;
 use serde::{Deserialize, Serialize};
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::Workload;
 use crate::{InstanceId, Timestamp, Version};
 
-/// An instance whose task has exited with status 0 by itself. It counts for its configuration, and is not replaced.
+/// An instance whose task has exited by itself. It counts for its configuration, and is not replaced.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FinishedInstance {
     /// Its task.
@@ -19,6 +19,9 @@ pub struct FinishedInstance {
     pub config: Version,
     /// Time of its launch.
     pub staged: Timestamp,
+    /// Whether it has exited with another status, under `restart: never`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_failed: bool,
 }
 
 impl Workload {
@@ -33,6 +36,11 @@ impl Workload {
     /// Returns the number of finished instances of the version that serves.
     pub fn finished_count(&self) -> usize {
         self.finished_with(self.serving().config).count()
+    }
+
+    /// Returns whether an instance has failed with a configuration, and is not restarted.
+    pub fn has_failed_instance(&self, config: Version) -> bool {
+        self.finished_with(config).any(|it| it.1.has_failed)
     }
 
     /// Forgets the finished instances of all but these configurations.

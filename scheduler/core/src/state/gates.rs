@@ -12,6 +12,9 @@ use crate::spec::Spec;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Gates {
+    /// The image that must be found first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub image: Option<ImageGate>,
     /// The jobs that must succeed first, each with the number of its run once that is due. A job that runs on
     /// deployment gets no number: the outcome of its own version counts.
     pub jobs: BTreeMap<Name, Option<u64>>,
@@ -24,6 +27,19 @@ pub struct Gates {
     /// For a job that runs on deployment, the number of its own run, once it has passed the other gates.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub run: Option<u64>,
+}
+
+/// The reason why a version waits for an image.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ImageGate {
+    /// Its tag is new. An image that an agent has under it will do.
+    Find,
+    /// The registry may have a newer image. If not, the instances stay unless something else has changed.
+    Refresh,
+    /// The same, but the instances are replaced in any case.
+    RefreshAndRestart,
+    /// Another version of its deployment waits for one.
+    Others,
 }
 
 impl Gates {

@@ -2,20 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use extensions::declarations;
 use messages::v1::Label;
 use serde::{Deserialize, Serialize};
 
 use super::{Instance, Workload};
 use crate::placement::inner_port;
-
-/// The labels of a status update, as `engine::declarations` writes them.
-const VOLUME_LABEL: &str = "image_volume";
-const PORT_LABEL: &str = "image_port";
-
-/// Maximum number of paths, and of ports, that are stored.
-const MAX_ENTRIES: usize = 32;
-/// Maximum length of a path that is stored.
-const MAX_PATH_BYTES: usize = 256;
 
 /// The paths and ports that an image declares. They only cause warnings.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,19 +31,17 @@ pub struct ExposedPort {
 impl ImageDeclarations {
     /// Reads the labels of a status update. Returns `None` if they declare nothing that is valid.
     pub(crate) fn parse(labels: &[Label]) -> Option<Self> {
-        let values = |key: &'static str| {
-            let own = labels.iter().filter(move |it| it.key == key);
-            own.map(Label::value).take(MAX_ENTRIES)
-        };
         // An image's text ends up on users' terminals.
-        let is_shown = |it: &&str| it.len() <= MAX_PATH_BYTES && !it.contains(char::is_control);
+        let is_shown = |it: &&str| !it.contains(char::is_control);
         let absolute = |path: &str| format!("/{}", path.trim_matches('/'));
         let found = Self {
-            volumes: values(VOLUME_LABEL)
+            volumes: declarations::volumes(labels)
                 .filter(is_shown)
                 .map(absolute)
                 .collect(),
-            ports: values(PORT_LABEL).filter_map(ExposedPort::parse).collect(),
+            ports: declarations::ports(labels)
+                .filter_map(ExposedPort::parse)
+                .collect(),
         };
         (found != Self::default()).then_some(found)
     }

@@ -123,6 +123,9 @@ pub struct Agent {
     /// Whether it can have private networks. Only this leader knows, and only of the agents in the master's list.
     #[serde(skip)]
     pub network_support: NetworkSupport,
+    /// The release that it has announced to the master. Only the agents in the master's list have it.
+    #[serde(skip)]
+    pub release: Option<String>,
 }
 
 /// The state of an instance's task.

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use extensions::Extension;
+use extensions::images::FilesId;
 use imbl::OrdMap;
 use messages::v1::TaskState;
 use model::abilities::Ability;
@@ -11,7 +13,8 @@ use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    DeploymentId, FinishedInstance, FormerPort, Gates, Instance, Outcome, Phase, PortFault, Runs,
+    ContainerFiles, DeploymentId, FinishedInstance, FormerPort, Gates, Instance, Outcome, Phase,
+    PortFault, Runs,
 };
 use crate::plan::STABLE_UPTIME;
 use crate::spec::{Count, Service, Spec, Task};
@@ -36,6 +39,8 @@ pub struct Workload {
     pub spares: Vec<InstanceId>,
     /// The instances that have finished. Those with volumes are also among the idle [`Self::instances`].
     pub finished: OrdMap<InstanceId, FinishedInstance>,
+    /// The changes to their image that its containers keep on their agents.
+    pub container_files: OrdMap<FilesId, ContainerFiles>,
     /// The published port numbers that were given to the workloads which use this service, by the keys of its ports.
     pub used_ports: BTreeMap<String, u16>,
     /// The port numbers that only earlier tasks of those workloads have.
@@ -116,6 +121,8 @@ impl Stage {
 pub enum Obstacle {
     /// This service has to be rolled out first, or this job has to succeed.
     Dependency(Name),
+    /// Agents look for its image, or for another one of its deployment. The text says how far its own is.
+    Image(String),
     /// Its canaries are available, and wait for a user's decision.
     Promotion,
     /// The master has not confirmed all tasks since the scheduler has subscribed.
@@ -168,6 +175,9 @@ pub struct Revision {
     /// release 1.12 has stored stay unbounded, since deploying them needed the right to exceed the quota.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_bounded_limits: bool,
+    /// The reason why no agent could resolve its image, if a user can change that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unresolved: Option<String>,
 }
 
 impl Revision {
@@ -178,6 +188,7 @@ impl Revision {
             has_bounded_limits: spec.task.may_exceed_requests(),
             spec,
             author: None,
+            unresolved: None,
         }
     }
 }
@@ -256,6 +267,8 @@ pub struct Waiting {
     pub may_get_room: bool,
     /// The reason why some agent can't have the private network that they need.
     pub network_obstacle: Option<String>,
+    /// An agent that suits their constraints but is too old, with the remedy.
+    pub old_agent: Option<String>,
     /// The role whose offers they need.
     pub role: String,
     /// Whether they hold out for an agent that spreads the instances better.
@@ -271,6 +284,8 @@ pub enum Shortage {
     Constraint,
     /// The agent can't run such a container.
     Ability(Ability),
+    /// The agent's release is too old.
+    Extension(Extension),
     /// The agent can't have private networks, or has not said so yet.
     Network,
     /// The group is on other machines, and this one or one of those has no tunnel.
@@ -330,6 +345,7 @@ impl Workload {
             instances: OrdMap::new(),
             spares: Vec::new(),
             finished: OrdMap::new(),
+            container_files: OrdMap::new(),
             used_ports: BTreeMap::new(),
             former_ports: BTreeMap::new(),
             is_removed: false,
@@ -400,6 +416,15 @@ impl Workload {
             Some(Count::Fixed(count)) => count,
             _ => self.wanted,
         }
+    }
+
+    /// Returns whether a version other than the stable one may have changed the data in its volumes.
+    pub fn has_unproven_data(&self) -> bool {
+        let stable = self.stable.and_then(|it| self.revisions.get(&it));
+        let mut later = self
+            .volume_holders()
+            .filter(|it| stable.is_none_or(|stable| stable.config != it.config));
+        later.any(|it| self.spec_of(it).task.writes_to_volumes())
     }
 
     /// Returns whether the version that should run has an instance on each agent.

@@ -170,6 +170,7 @@ fn each_way_to_the_host_needs_a_rule() {
             web(|it| {
                 it.container = docker(|_| {});
                 it.files.push(File {
+                    replaces: false,
                     path: "/etc/a".into(),
                     mode: File::DEFAULT_MODE,
                     content: FileContent::Text(String::new()),
@@ -249,6 +250,7 @@ fn another_group_is_neither_changed_nor_used_nor_seen() {
     let key = EnvValue::Secret(name("blog/key"));
     let after = |other| service("web", 1, |it| it.dependencies = vec![name(other)]);
     let file = File {
+        replaces: false,
         path: "key".to_owned(),
         mode: File::DEFAULT_MODE,
         content: FileContent::Secret(name("blog/key")),

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use extensions::images::{Release, Released};
 use messages::v1::master::response::get_agents;
 use messages::v1::offer::Operation;
 use messages::v1::{
@@ -22,6 +23,7 @@ use scheduler_core::state::{DeploymentId, Outcome, Workload};
 use scheduler_core::{Config, Effect, Input, Name, Scheduler, Timestamp};
 use transfers::descriptions::{Describe, Described, Description};
 
+use crate::registry::Registry;
 use crate::routers::{self, Router};
 
 /// 2026-01-01T00:00:00Z.
@@ -71,6 +73,8 @@ pub(crate) struct Cluster {
     pub(crate) routers: BTreeMap<SocketAddr, Router>,
     /// The descriptions of the copies. Without them, agents have no addresses, and the master lists no tasks.
     pub(crate) descriptions: Option<BTreeMap<String, Description>>,
+    /// Without one, agents announce no release.
+    pub(crate) registry: Option<Registry>,
     /// The agents whose offers were declined since the latest revive.
     filtered: BTreeSet<String>,
     /// The monotonic clock.
@@ -177,6 +181,7 @@ impl Cluster {
             claims: Claims::default(),
             routers: BTreeMap::new(),
             descriptions: None,
+            registry: None,
             filtered: BTreeSet::new(),
             uptime: Duration::ZERO,
             used_ids: BTreeSet::new(),
@@ -305,10 +310,12 @@ impl Cluster {
             {
                 *self.free.get_mut(&task.agent_id.value).unwrap() += resources(&executor.resources);
             }
-            // Only `work` finishes by itself. Any other task that does so has got a signal.
-            let is_own = state == TaskState::TaskFinished
-                && own_exit::is_marked(task.labels.as_ref())
-                && command(&task) == "work";
+            // Only these two end by themselves. Any other task that does so has got a signal.
+            let is_own = own_exit::is_marked(task.labels.as_ref())
+                && matches!(
+                    (command(&task), state),
+                    ("work", TaskState::TaskFinished) | ("crash", TaskState::TaskFailed)
+                );
             self.send(id, state, |it| {
                 if is_own {
                     own_exit::mark(&mut it.labels);
@@ -490,6 +497,15 @@ impl Cluster {
                 self.inputs.extend(router.answer(agent, update));
             }
             Effect::Describe(agent, request) => self.describe(agent, request),
+            Effect::ResolveImage(agent, request) => {
+                let answer = self.registry.as_mut().unwrap().answer(agent, request);
+                self.inputs
+                    .extend(answer.map(|it| Input::ImageResolved(agent, it)));
+            }
+            Effect::ReleaseFiles(agent, Release(ids)) => {
+                self.registry.as_mut().unwrap().released.extend(ids.clone());
+                self.feed(Input::FilesReleased(agent, Released(ids)));
+            }
             Effect::ListTasks if self.descriptions.is_some() => {
                 let task = |it: &TaskInfo| messages::v1::Task {
                     task_id: it.task_id.clone(),
@@ -556,6 +572,11 @@ impl Cluster {
                         ..AgentInfo::default()
                     },
                     pid: self.address(id).map(|it| format!("slave(1)@{it}")),
+                    version: match &self.registry {
+                        Some(registry) if registry.old.contains(id) => "1.13.0".to_owned(),
+                        Some(_) => model::release::RELEASE.to_owned(),
+                        None => String::new(),
+                    },
                     active: !self.away.contains(id),
                     total_resources: match self.away.contains(id) {
                         true => Vec::new(),

@@ -22,6 +22,8 @@ mod pods;
 mod ports;
 mod publishing;
 mod records;
+mod registry;
+mod resolved_images;
 mod restored;
 mod resuming;
 mod rollouts;

@@ -285,6 +285,7 @@ fn large_launches_are_divided_among_offers() {
     let mut spec = service("web", 110, |_| {});
     (spec.task.resources.cpus, spec.task.resources.mem) = (0.01, 8.0);
     spec.task.files.push(File {
+        replaces: false,
         path: "large".to_owned(),
         mode: File::DEFAULT_MODE,
         content: FileContent::Text("x".repeat(120 << 10)),

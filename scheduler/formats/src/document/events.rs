@@ -19,7 +19,7 @@ const INDICATORS: &str = ",:?-[]{}&*!#%\"'";
 /// between two brackets until it knows whether they are a key.
 const MAX_INDICATORS_AHEAD: usize = 400_000;
 
-/// Maximum number of bytes that are parsed again because of closing brackets.
+/// Maximum number of bytes that are parsed again because of lines with too little indentation.
 const MAX_REPEATED_BYTES: usize = 32 << 20;
 
 /// An event of the YAML parser, with its lines: from the first up to the last, which is left out.
@@ -30,28 +30,78 @@ pub(super) type Events<'a, 'text> = Box<dyn Iterator<Item = Next<'text>> + 'a>;
 /// Builds a result from a text and its events.
 type Build<T> = fn(&str, Events<'_, '_>) -> Result<T, SyntaxError>;
 
-/// Parses a text. Like libyaml, and unlike the standard, accepts a closing bracket right below its key.
-pub(super) fn parse<T>(text: &str, build: Build<T>) -> Result<T, SyntaxError> {
-    let (mut text, mut repeated) = (Cow::Borrowed(text), 0);
+/// The lines between quotes or brackets that may have less indentation than the standard demands.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Leniency {
+    /// Any other such line is more likely a forgotten quote or bracket.
+    ClosingBrackets,
+    /// As in libyaml, with which Compose reads its files.
+    AllLines,
+}
+
+/// A place with too little indentation.
+#[derive(Clone, Copy)]
+enum Shallow {
+    Line(usize),
+    /// Some line of the quoted text that starts at this line and column.
+    InQuotes(usize, usize),
+}
+
+/// Parses a text.
+pub(super) fn parse<T>(text: &str, leniency: Leniency, build: Build<T>) -> Result<T, SyntaxError> {
+    let (mut text, mut repeated, mut first_error) = (Cow::Borrowed(text), 0, None);
     loop {
-        let shallow_line = Cell::new(0);
-        let parsed = parse_strictly(&text, &shallow_line, build);
-        let lines = text.split_inclusive('\n').take(shallow_line.get());
-        let (start, line) = lines.fold((0, ""), |(start, before), line| {
-            (start + before.len(), line)
-        });
+        let shallow = Cell::new(None);
+        let parsed = parse_strictly(&text, &shallow, build);
         repeated += text.len();
-        if !line.trim_start().starts_with([']', '}']) || repeated > MAX_REPEATED_BYTES {
-            return parsed;
-        }
-        text.to_mut().insert(start, ' ');
+        let shallow = shallow.get().filter(|_| repeated <= MAX_REPEATED_BYTES);
+        let Some(indented) = shallow.and_then(|it| indent(&text, it, leniency)) else {
+            return parsed.map_err(|error| first_error.unwrap_or(error));
+        };
+        // If the text is wrong after all, a forgotten quote is the likely mistake.
+        first_error = first_error.or(parsed
+            .err()
+            .filter(|_| matches!(shallow, Some(Shallow::InQuotes(..)))));
+        text = indented.into();
     }
 }
 
-/// Sets `shallow_line` to the number of a line that fails for too little indentation.
+/// Returns the text with one more space before the shallow lines, if that is allowed. It changes no value.
+fn indent(text: &str, shallow: Shallow, leniency: Leniency) -> Option<String> {
+    let (Shallow::Line(line) | Shallow::InQuotes(line, _)) = shallow;
+    let earlier = text.split_inclusive('\n').take(line.checked_sub(1)?);
+    let (before, rest) = text.split_at(earlier.map(str::len).sum());
+    let is_lenient = leniency == Leniency::AllLines;
+    match shallow {
+        Shallow::Line(_) => (is_lenient || rest.trim_start().starts_with([']', '}']))
+            .then(|| format!("{before} {rest}")),
+        Shallow::InQuotes(_, column) => {
+            let (key, rest) =
+                rest.split_at(rest.char_indices().nth(column).filter(|_| is_lenient)?.0);
+            let (quoted, after) = rest.split_at(quoted_length(rest)?);
+            Some([before, key, &quoted.replace('\n', "\n "), after].concat())
+        }
+    }
+}
+
+/// Returns the number of bytes before the quote that closes the one at the start of a text.
+fn quoted_length(text: &str) -> Option<usize> {
+    let mut characters = text.char_indices().peekable();
+    let (_, quote) = characters.next()?;
+    loop {
+        match (characters.next()?, quote) {
+            ((_, '\\'), '"') => _ = characters.next(),
+            ((_, '\''), '\'') if characters.next_if(|it| it.1 == '\'').is_some() => {}
+            ((index, character), _) if character == quote => return Some(index),
+            _ => {}
+        }
+    }
+}
+
+/// Sets `shallow` to the place at which it fails for too little indentation.
 fn parse_strictly<T>(
     text: &str,
-    shallow_line: &Cell<usize>,
+    shallow: &Cell<Option<Shallow>>,
     build: Build<T>,
 ) -> Result<T, SyntaxError> {
     let ahead = Cell::new(0);
@@ -71,9 +121,15 @@ fn parse_strictly<T>(
         match next {
             Ok((event, span)) => Ok((event, line..span.end.line())),
             Err(cause) => {
-                if cause.info() == "invalid indentation" {
-                    shallow_line.set(line);
-                }
+                shallow.set(match cause.info() {
+                    "invalid indentation" | "invalid indentation in flow construct" => {
+                        Some(Shallow::Line(line))
+                    }
+                    "invalid indentation in quoted scalar" => {
+                        Some(Shallow::InQuotes(line, cause.marker().col()))
+                    }
+                    _ => None,
+                });
                 let (line, advice) = syntax::advice(text, line, cause.info());
                 error(line, advice)
             }

@@ -40,7 +40,7 @@ pub enum Content {
 ///
 /// Returns the first syntax error, or the place at which the values become too many.
 pub fn parse(bytes: &[u8]) -> Result<Vec<Tree>, SyntaxError> {
-    events::parse(&decode(bytes)?, build)
+    events::parse(&decode(bytes)?, events::Leniency::AllLines, build)
 }
 
 fn build(_: &str, events: Events<'_, '_>) -> Result<Vec<Tree>, SyntaxError> {

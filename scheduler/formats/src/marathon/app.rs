@@ -230,6 +230,7 @@ pub(super) fn rollout(strategy: &Field<'_>, task: &Task) -> Rollout {
         max_failures: None,
         progress_timeout: None,
         auto_revert: false,
+        spares_data: false,
         ..Rollout::default()
     }
 }

@@ -74,7 +74,7 @@ impl Settings {
 
         let is_same = |key: &str| merged.get(key) == stored.get(key);
         for definition in &mut found.workloads {
-            keep_short_form(&mut definition.spec, old, is_same);
+            keep_short_form(&mut definition.spec, &old.spec().as_written(), is_same);
         }
         Ok(found)
     }
@@ -87,8 +87,8 @@ fn leaves_host(update: &Value) -> bool {
 }
 
 /// Restores the settings of the short form that Marathon's JSON lacks or rounds.
-fn keep_short_form(spec: &mut Spec, old: &Workload, is_same: impl Fn(&str) -> bool) {
-    let (Kind::Service(new), Some(before)) = (&mut spec.kind, old.spec().service()) else {
+fn keep_short_form(spec: &mut Spec, old: &Spec, is_same: impl Fn(&str) -> bool) {
+    let (Kind::Service(new), Some(before)) = (&mut spec.kind, old.service()) else {
         return;
     };
     new.rollout = Rollout {
@@ -99,23 +99,24 @@ fn keep_short_form(spec: &mut Spec, old: &Workload, is_same: impl Fn(&str) -> bo
     new.jobs.clone_from(&before.jobs);
     let kept = new.dependencies.iter();
     new.until_started = (kept.filter(|it| before.until_started.contains(it)).cloned()).collect();
-    new.restart = before.restart;
-    spec.task.uses.clone_from(&old.spec().task.uses);
-    spec.task.expands_addresses = old.spec().task.expands_addresses;
+    (new.restart, new.image_check, new.keeps_files) =
+        (before.restart, before.image_check, before.keeps_files);
+    spec.task.uses.clone_from(&old.task.uses);
+    spec.task.expands_addresses = old.task.expands_addresses;
     if is_same("cmd") && is_same("args") {
-        spec.task.command.clone_from(&old.spec().task.command);
+        spec.task.command.clone_from(&old.task.command);
     }
     for port in &mut spec.task.ports {
-        let mut former = old.spec().task.ports.iter();
+        let mut former = old.task.ports.iter();
         if let Some(former) = former.find(|it| it.name == port.name) {
             (port.publish, port.loopback) = (former.publish, former.loopback);
         }
     }
-    let network = &old.spec().task.private_network;
+    let network = &old.task.private_network;
     spec.task.private_network.clone_from(network);
     spec.task.close_unpublished_ports();
     if is_same("instances") {
-        new.count = before.count;
+        (new.count, new.stopped) = (before.count, before.stopped);
     }
     if let Some(container) = spec
         .task
@@ -123,12 +124,12 @@ fn keep_short_form(spec: &mut Spec, old: &Workload, is_same: impl Fn(&str) -> bo
         .as_mut()
         .filter(|_| is_same("container"))
     {
-        container.engine = old.spec().task.engine();
+        container.engine = old.task.engine();
     }
-    spec.task.take_rules(&old.spec().task);
-    keep_volumes(&mut spec.task, &old.spec().task);
-    spec.task.files.clone_from(&old.spec().task.files);
-    spec.task.image_settings = old.spec().task.image_settings.clone();
+    spec.task.take_rules(&old.task);
+    keep_volumes(&mut spec.task, &old.task);
+    spec.task.files.clone_from(&old.task.files);
+    spec.task.image_settings = old.task.image_settings.clone();
     if is_same("healthChecks") {
         new.health_checks.clone_from(&before.health_checks);
     }
@@ -148,9 +149,9 @@ fn keep_short_form(spec: &mut Spec, old: &Workload, is_same: impl Fn(&str) -> bo
         (new.backoff.initial, new.backoff.max) = (before.backoff.initial, before.backoff.max);
     }
     if is_same("taskKillGracePeriodSeconds") {
-        spec.task.kill_grace = old.spec().task.kill_grace;
+        spec.task.kill_grace = old.task.kill_grace;
     }
-    let notes = old.spec().notes.clone().into_iter();
+    let notes = old.notes.clone().into_iter();
     spec.notes
         .extend(notes.filter(|it| !written::is_field(&it.0)));
 }

@@ -33,7 +33,7 @@ pub(crate) fn extended(mut object: Value, more: Value) -> Value {
 
 /// Writes one version of a service.
 pub fn app(workload: &Workload, revision: &Revision) -> Value {
-    let (spec, version) = (&revision.spec, revision.version.to_string());
+    let (spec, version) = (&*revision.spec.as_written(), revision.version.to_string());
     let state = json!({
         "id": id(&workload.name),
         "version": version,

@@ -27,7 +27,16 @@ pub(super) fn any_is_kept(list: &Field<'_>) -> bool {
     let items = list.one_or_more();
     items
         .iter()
-        .any(|it| it.value.is_object() && it.get("keep").is_on())
+        .any(|it| it.value.is_object() && keep(it).is_some())
+}
+
+/// Reads `keep`. The result says whether the upload replaces files.
+fn keep(field: &Field<'_>) -> Option<bool> {
+    let keep = field.get("keep");
+    match keep.value.as_str() {
+        Some("replace") => keep.text().map(|_| true),
+        _ => keep.is_on().then_some(false),
+    }
 }
 
 fn file(field: &Field<'_>) -> Option<File> {
@@ -42,7 +51,8 @@ fn file(field: &Field<'_>) -> Option<File> {
             let mode = u32::from_str_radix(text.trim_start_matches("0o"), 8).ok();
             mode.filter(|it| *it <= 0o777)
         });
-    let changes = match (field.get("keep").is_on(), field.get("read_only").is_on()) {
+    let keep = keep(field);
+    let changes = match (keep.is_some(), field.get("read_only").is_on()) {
         (true, true) => {
             let message = "can't be combined with 'keep': set it on the volume";
             field.get("read_only").refuse(message);
@@ -58,6 +68,7 @@ fn file(field: &Field<'_>) -> Option<File> {
         mode: mode.unwrap_or(File::DEFAULT_MODE),
         content,
         changes,
+        replaces: keep == Some(true),
     })
 }
 
@@ -123,6 +134,11 @@ pub(super) fn write(file: &File) -> Value {
     let mode = (file.mode != File::DEFAULT_MODE).then(|| format!("{:03o}", file.mode));
     let flag = |changes| (file.changes == changes).then_some(true);
     let (keep, read_only) = (flag(FileChanges::Kept), flag(FileChanges::Refused));
+    let keep = if file.replaces {
+        json!("replace")
+    } else {
+        json!(keep)
+    };
     extended(
         content,
         json!({"path": file.path, "mode": mode, "keep": keep, "read_only": read_only}),
@@ -138,10 +154,15 @@ pub(crate) fn differences(old: &[File], new: &[File]) -> Vec<String> {
             note(file, "added");
             continue;
         };
-        if before.content != file.content && file.changes == FileChanges::Kept {
+        if file.replaces && (before.content != file.content || !before.replaces) {
             note(
                 file,
-                "changed. Your new, changed and removed files will change the data in its volume",
+                "replaced. Your new, changed and removed files will change the data in its volume",
+            );
+        } else if before.content != file.content && file.changes == FileChanges::Kept {
+            note(
+                file,
+                "changed. Files that you have removed, or that the program has changed, stay in its volume",
             );
         } else if before.content != file.content {
             note(file, "changed");

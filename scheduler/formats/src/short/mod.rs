@@ -53,7 +53,13 @@ pub(crate) fn read(field: &Field<'_>, scope: &Scope<'_>, found: &mut Definitions
 
 /// Returns the present number of instances of a service whose file doesn't set one.
 fn kept_count(field: &Field<'_>, name: &Name, scope: &Scope<'_>) -> Option<u32> {
-    match scope.state.workload(name)?.spec().service()?.count {
+    match scope
+        .state
+        .workload(name)?
+        .spec()
+        .service()?
+        .count_when_started()
+    {
         Count::Fixed(count) if !field.has("instances") => Some(count),
         _ => None,
     }

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use extensions::images::Timing;
 use scheduler_core::Name;
 use scheduler_core::spec::{
-    Backoff, Checker, Count, Engine, HealthCheck, HostPort, PortRef, Probe, ReadinessCheck,
-    Restart, Rollout, Service, Task,
+    Backoff, Checker, Count, Engine, HealthCheck, HostPort, ImageCheck, PortRef, Probe,
+    ReadinessCheck, Restart, Rollout, Service, Task,
 };
 
 use crate::field::Field;
@@ -66,19 +67,50 @@ pub(super) fn read(
         jobs: after.jobs,
         until_started: after.until_started,
         restart: restart(&field.get("restart").gives("restart"), task),
+        image_check: image_check(&field.get("image_health"), task),
+        keeps_files: keeps_files(&field.get("keep_files"), task),
         ..usual
     }
 }
 
-/// Reads the policy. `on-failure` chooses the containerizer that can have it.
+/// Reads a flag, or the settings that replace those of the image's `HEALTHCHECK`.
+fn image_check(field: &Field<'_>, task: &Task) -> ImageCheck {
+    if task.image().is_none() {
+        field.forbid("needs an 'image'");
+    }
+    if !field.value.is_object() {
+        return if field.flag() == Some(false) {
+            ImageCheck::Off
+        } else {
+            ImageCheck::default()
+        };
+    }
+    ImageCheck::On(Timing {
+        interval: field.get("interval").duration(),
+        timeout: field.get("timeout").duration(),
+        grace: field.get("grace").duration(),
+        failures: field.get("failures").whole(),
+    })
+}
+
+fn keeps_files(field: &Field<'_>, task: &Task) -> bool {
+    if task.image().is_none() || task.engine() == Engine::Docker {
+        field.forbid("needs an 'image', and the Mesos containerizer");
+    }
+    field.is_on()
+}
+
+/// Reads the policy. All but `always` choose the containerizer that can have them.
 fn restart(field: &Field<'_>, task: &mut Task) -> Restart {
     let choices = [
         ("always", Restart::Always),
         ("on-failure", Restart::OnFailure),
+        ("never", Restart::Never),
     ];
     let restart = field.choice(&choices).unwrap_or_default();
     if let Some(container) = &mut task.container
-        && (restart, container.engine) == (Restart::OnFailure, Engine::Any)
+        && restart != Restart::Always
+        && container.engine == Engine::Any
     {
         container.engine = Engine::Mesos;
     }
@@ -203,14 +235,17 @@ fn rollout(field: &Field<'_>, task: &Task, count: Count, is_singleton: bool) -> 
             0.0
         };
     }
+    let revert = get("revert");
+    let spares_data = revert.value.as_str() == Some("unless-written") && revert.text().is_some();
     Rollout {
+        spares_data,
         min_healthy: get("min_healthy").number().unwrap_or(usual.min_healthy),
         max_over: get("max_over").number().unwrap_or(usual.max_over),
         min_uptime: get("min_uptime").duration().unwrap_or(usual.min_uptime),
         handover: get("handover").duration().unwrap_or(usual.handover),
         max_failures: get("max_failures").whole().or(usual.max_failures),
         progress_timeout: get("timeout").duration().or(usual.progress_timeout),
-        auto_revert: get("revert").flag().unwrap_or(usual.auto_revert),
+        auto_revert: spares_data || revert.flag().unwrap_or(usual.auto_revert),
         canary: get("canary").whole().unwrap_or(usual.canary),
     }
 }

@@ -55,7 +55,7 @@ pub(super) fn read(list: &Field<'_>) -> (Vec<Volume>, BTreeMap<String, DiskChoic
             Content::Other(source) => source,
             Content::Own(megabytes) => {
                 if path.starts_with('/') {
-                    let folder = folder_for(&path);
+                    let folder = Volume::folder_for(&path);
                     mounts.push(Volume {
                         source: VolumeSource::Host(folder.clone()),
                         path: std::mem::replace(&mut path, folder),
@@ -160,11 +160,6 @@ fn inner_path(text: &str) -> Option<String> {
     (is_inside && !text.contains('\0')).then(|| parts.join("/"))
 }
 
-/// Returns the folder in the sandbox for an instance's persistent volume at an absolute path.
-fn folder_for(path: &str) -> String {
-    path.trim_matches('/').replace('/', "-")
-}
-
 pub(super) fn write(task: &Task) -> Value {
     let usual =
         (task.group_volumes()).filter(|it| it.folder.path == GroupVolume::folder_for(it.name));
@@ -213,7 +208,7 @@ fn write_size(megabytes: Option<u64>) -> Option<Value> {
 fn is_mount_of(mount: &Volume, data: &Volume) -> bool {
     matches!(&mount.source, VolumeSource::Host(folder) if *folder == data.path)
         && mount.path.starts_with('/')
-        && folder_for(&mount.path) == data.path
+        && Volume::folder_for(&mount.path) == data.path
 }
 
 /// Returns the volume of the group that a volume mounts, and the path in it.

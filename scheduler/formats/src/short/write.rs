@@ -3,10 +3,11 @@
 
 use std::time::Duration;
 
+use extensions::images::Timing;
 use scheduler_core::Name;
 use scheduler_core::spec::{
-    Command, Count, Engine, EnvValue, Fetch, HealthCheck, Job, Kind, Network, PortRef, Probe,
-    ReadinessCheck, Restart, Service, Spec, Task, Trigger,
+    Command, Count, Engine, EnvValue, Fetch, HealthCheck, ImageCheck, Job, Kind, Network, PortRef,
+    Probe, ReadinessCheck, Restart, Service, Spec, Task, Trigger,
 };
 use serde_json::{Value, json};
 
@@ -143,7 +144,7 @@ fn service(name: &Name, it: &Service, task: &Task) -> Value {
             "handover": time(rollout.handover),
             "max_failures": rollout.max_failures,
             "timeout": rollout.progress_timeout.map(time),
-            "revert": rollout.auto_revert,
+            "revert": if rollout.spares_data { json!("unless-written") } else { json!(rollout.auto_revert) },
             "canary": rollout.canary,
         },
         "backoff": {
@@ -154,6 +155,18 @@ fn service(name: &Name, it: &Service, task: &Task) -> Value {
         "restart": match it.restart {
             Restart::Always => "always",
             Restart::OnFailure => "on-failure",
+            Restart::Never => "never",
+        },
+        "keep_files": it.keeps_files.then_some(true),
+        "image_health": match it.image_check {
+            ImageCheck::Off => json!(false),
+            ImageCheck::On(it) if it == Timing::default() => Value::Null,
+            ImageCheck::On(it) => json!({
+                "interval": it.interval.map(time),
+                "timeout": it.timeout.map(time),
+                "grace": it.grace.map(time),
+                "failures": it.failures,
+            }),
         },
     })
 }

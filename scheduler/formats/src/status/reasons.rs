@@ -99,6 +99,12 @@ pub(super) fn all(workload: &Workload, later: &[&Name], now: Timestamp) -> Vec<S
     }
     if let Some(waiting) = &workload.waiting {
         reasons.extend(launches(waiting, demand(workload, now).is_some(), now));
+        reasons.extend(
+            waiting
+                .old_agent
+                .iter()
+                .map(|it| format!("Not all agents can run it, since {it}.")),
+        );
         let waited = rough(now.since(waiting.since));
         reasons.extend(
             waiting
@@ -174,6 +180,7 @@ fn obstacle(workload: &Workload, obstacle: &Obstacle) -> String {
             format!("It is a singleton, so its task on {host} must end before the next one starts.")
         }
         Obstacle::Promotion
+        | Obstacle::Image(_)
         | Obstacle::Unconfirmed
         | Obstacle::AgentAway(_)
         | Obstacle::NetworkBehind(_) => {

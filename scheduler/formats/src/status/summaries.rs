@@ -49,6 +49,7 @@ pub(super) fn service_summary(
         .count();
     let (counts, is_short) = (workload.counts(), up < wanted as usize);
     let has_finished = finished > 0 && wanted == 0;
+    let has_failed = workload.has_failed_instance(config);
     let mut parts = Vec::new();
     if !has_finished {
         parts.push(format!("{up}/{wanted}"));
@@ -68,6 +69,7 @@ pub(super) fn service_summary(
     let delay = (workload.delay).filter(|it| is_missing || it.is_crash_loop(now));
     let is_away = matches!(workload.obstacle, Some(Obstacle::AgentAway(_)));
     let word = match delay {
+        _ if has_failed => "failed, and is not restarted",
         _ if has_finished && serving.is_none() => "finished",
         _ if is_short && is_away => "unreachable",
         Some(_) => "failing",
@@ -89,7 +91,10 @@ pub(super) fn service_summary(
     }
     let waited = workload.waiting.as_ref().map(|it| now.since(it.since));
     let is_stuck = is_short && waited.is_some_and(|time| time >= STUCK_DELAY);
-    (parts, delay.is_some() || counts.unhealthy > 0 || is_stuck)
+    (
+        parts,
+        delay.is_some() || counts.unhealthy > 0 || is_stuck || has_failed,
+    )
 }
 
 /// Returns how a service is unevenly spread. A deployment is about to change that.
@@ -173,6 +178,10 @@ pub(super) fn job_summary(workload: &Workload, job: &Job, now: Timestamp) -> (Ve
 pub(super) fn obstacle_summary(obstacle: &Obstacle) -> String {
     match obstacle {
         Obstacle::Dependency(name) => format!("waiting for {name}"),
+        Obstacle::Image(progress) if progress.is_empty() => {
+            "waiting for the images of its deployment".to_owned()
+        }
+        Obstacle::Image(progress) => format!("getting its image: {progress}"),
         Obstacle::Promotion => "waiting for promotion".to_owned(),
         Obstacle::Unconfirmed => "waiting for the master to report its tasks".to_owned(),
         Obstacle::AgentAway(host) => format!("waiting for the agent on {host}"),
@@ -260,7 +269,7 @@ pub(super) fn advice(workload: &Workload, state: &State, obstacle: &Obstacle) ->
         Obstacle::UnknownVolume(id) => {
             return Some(format!(
                 "`mesos state adopt {name} --volume={id}` uses it, and `mesos abandon {name}` goes on without it. \
-                 First look at `mesos volumes`: after a move, it may be an old copy."
+                 First look at `mesos volumes`: after a move, it may be an old or unfinished copy."
             ));
         }
         _ => {}
@@ -353,6 +362,9 @@ pub(super) fn wanted(shortage: Shortage) -> String {
     let text = match shortage {
         Shortage::Constraint => "an agent that satisfies the constraints",
         Shortage::Ability(ability) => &format!("an agent with {}", ability.description()),
+        Shortage::Extension(extension) => {
+            &format!("an agent with Mesos {} or later", extension.since())
+        }
         Shortage::Network => "an agent that can have a private network",
         Shortage::Tunnel => {
             "room on its group's machine, or a tunnel to another (install wireguard-tools and wireguard-go on both)"

@@ -38,6 +38,30 @@ pub(super) fn of_image(workload: &Workload) -> Vec<String> {
         .collect()
 }
 
+/// Returns the paths of `VOLUME` in which a service's running tasks have data without a volume.
+pub(crate) fn unkept_volumes(workload: &Workload) -> Vec<&str> {
+    let found = workload
+        .tasks()
+        .find_map(|it| Some((it, it.image.as_ref()?)));
+    let Some((instance, image)) = found.filter(|_| workload.spec().job().is_none()) else {
+        return Vec::new();
+    };
+    let (task, paths) = (&workload.spec_of(instance).task, image.volumes.iter());
+    paths
+        .filter(|it| lost_volume(task, it).is_some())
+        .map(String::as_str)
+        .collect()
+}
+
+/// Returns a sentence if no agent could tell which image the current version's tag stands for.
+pub(super) fn of_unresolved_image(workload: &Workload) -> Option<String> {
+    let reason = workload.current.unresolved.as_ref()?;
+    Some(format!(
+        "Its image is not fixed, and its VOLUME and HEALTHCHECK don't apply, because {reason}. `mesos restart {}` tries again.",
+        scheduler_core::shell_word(workload.name.as_str())
+    ))
+}
+
 /// Returns a sentence if the files in an image's `VOLUME` end with each task.
 fn lost_volume(task: &Task, path: &str) -> Option<String> {
     let mounts = || task.volumes.iter().map(|it| Path::new(&it.path));
@@ -53,6 +77,9 @@ fn lost_volume(task: &Task, path: &str) -> Option<String> {
             "which an agent with Docker leaves out of the volume at {}",
             above.display()
         ),
+        None if task.keeps_files() => {
+            "which has no volume, so each new version loses it".to_owned()
+        }
         None => "which has no volume, so each restart loses it".to_owned(),
     };
     // Only a member of a private network can come from a Compose file.

@@ -28,6 +28,7 @@ fn application() -> Vec<Definition> {
 
 fn stored(definition: &Definition) -> Workload {
     let revision = Revision {
+        unresolved: None,
         version: Timestamp(1),
         config: Timestamp(1),
         spec: definition.spec.clone(),
@@ -123,6 +124,7 @@ fn mistakes_name_their_keys() {
 fn a_finished_service_is_not_troubled() {
     let mut web = stored(&application()[3]);
     let finished = FinishedInstance {
+        has_failed: false,
         task_id: "task".into(),
         host: "a".to_owned(),
         version: Timestamp(1),

@@ -10,6 +10,7 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use extensions::image_settings::ImageSettings;
 use images::Config;
 use launch::{Credentials, Root, Volume};
 use messages::v1::linux_info::IpcMode;
@@ -18,9 +19,8 @@ use messages::v1::{self, volume::Mode};
 use super::{Pipeline, earlier};
 use crate::container::{Container, Kind};
 use crate::containerizer::LaunchError;
-use crate::image_settings::ImageSettings;
 use crate::isolator::{IsolatorError, linux_info};
-use crate::provisioner::{Inside, Provisioned, command};
+use crate::provisioner::{Inside, Provisioned, command, lasting};
 
 /// The files by which programs find hosts.
 const NETWORK_FILES: [&str; 3] = ["/etc/hosts", "/etc/hostname", "/etc/resolv.conf"];
@@ -53,7 +53,7 @@ impl Pipeline {
             .as_ref()
             .filter(|_| self.follows_docker())
         {
-            self.image_settings = ImageSettings::parse(text)?;
+            self.image_settings = ImageSettings::parse(text).map_err(LaunchError::Unsupported)?;
         }
         let is_own = self.config.image().is_some();
         let Some((_, inside)) = self.parent_in_image().filter(|_| !is_own) else {
@@ -88,7 +88,7 @@ impl Pipeline {
     pub(super) async fn provision_images(&mut self) -> Result<(), LaunchError> {
         let mut volumes = Vec::new();
         for (volume, image) in self.image_volumes().collect::<Vec<_>>() {
-            let files = self.pull(image).await?.files;
+            let files = self.pull(image, None).await?.files;
             let mut mount = Volume::of_image(files, volume.container_path.clone().into());
             mount.read_only = volume.mode() == Mode::Ro;
             volumes.push(mount);
@@ -96,7 +96,7 @@ impl Pipeline {
         let brings_files = !volumes.is_empty() || self.config.image().is_some();
         self.info.volumes.extend(volumes);
         let inside = if let Some(image) = self.config.image() {
-            let provisioned = self.pull(image).await?;
+            let provisioned = self.pull(image, self.lasting_folder()).await?;
             Some(self.use_own_image(provisioned)?)
         } else {
             let parent = self.parent_in_image();
@@ -105,9 +105,10 @@ impl Pipeline {
         // The framework's own setuid programs must not make its user root.
         self.info.no_new_privileges |= brings_files && self.owner.is_some();
         let Some(inside) = inside else {
-            return Ok(());
+            return self.switch_session_user();
         };
         self.check_user_of_parent()?;
+        self.switch_session_user()?;
         let sandbox = inside.sandbox.display().to_string();
         self.config
             .environment
@@ -130,8 +131,23 @@ impl Pipeline {
         }
     }
 
+    /// Returns the name of the folder in which the container's changes to its image outlive it.
+    fn lasting_folder(&self) -> Option<String> {
+        let id = self.image_settings.lasting.as_ref()?;
+        // Only the agent sets this variable. A task's own are in its command.
+        let mut variables = self.config.environment.iter();
+        let (_, framework) = variables.find(|it| it.0 == "MESOS_FRAMEWORK_ID")?;
+        let roles = self.container.resources().requests.allocations();
+        let role = roles.keys().next().map_or("", |it| it.as_str());
+        Some(lasting::name(&format!("{framework} {role}"), id))
+    }
+
     /// Provisions an image, and writes the progress of its pull to the container's `stderr`.
-    async fn pull(&self, image: &v1::Image) -> Result<Provisioned, LaunchError> {
+    async fn pull(
+        &self,
+        image: &v1::Image,
+        lasting: Option<String>,
+    ) -> Result<Provisioned, LaunchError> {
         let mut log = &earlier(self.output.as_ref())?.stderr;
         let report = move |name: &str, progress: images::Progress| {
             // The pull doesn't depend on the log.
@@ -139,7 +155,7 @@ impl Pipeline {
         };
         let provisioner = &self.shared.provisioner;
         Ok(provisioner
-            .provision(&self.container, image, report)
+            .provision(&self.container, image, lasting, report)
             .await?)
     }
 

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tests::images::{architecture, digest};
 
 use super::mock::Mock;
-use super::{Bench, assert_fails, image, pull, text};
+use super::{Bench, assert_fails, image, pull, request, text};
 
 #[tokio::test]
 async fn manifests_are_accepted_and_refused_as_in_docker() {
@@ -102,4 +102,30 @@ async fn an_image_of_an_earlier_release_gets_its_user_and_runs_without_its_regis
     make_old(&bench);
     let lease = pull(&store, "app").await.unwrap();
     assert_eq!(lease.image().config.user, "1234");
+}
+
+#[tokio::test]
+async fn a_description_needs_no_layer_and_its_name_later_needs_no_registry() {
+    let check = json!({"Test": ["CMD", "true"], "Retries": 7});
+    let image = image("first").config(json!({"Healthcheck": check}));
+    let mock = Mock::start(&image, |it| it.serve());
+    let bench = Bench::with_registry(&mock.url);
+    let store = bench.open();
+    let described = store.describe(request("app:1"), |_| {}).await.unwrap();
+    let failures = described
+        .config
+        .health_check
+        .as_ref()
+        .unwrap()
+        .timing
+        .failures;
+    assert_eq!((failures, mock.count("/blobs/")), (Some(7), 1));
+
+    let name = described.pinned_name(&"app:1".parse().unwrap()).to_string();
+    assert!(name.ends_with(&digest(&image.parts().0)), "{name}");
+    pull(&store, &name).await.unwrap();
+    let requests = mock.count("/v2/");
+    drop(store);
+    assert_eq!(text(&pull(&bench.open(), &name).await.unwrap()), "first");
+    assert_eq!(mock.count("/v2/"), requests);
 }

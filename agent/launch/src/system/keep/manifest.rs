@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! mesos-kept 1
-//! upload ID                    only when the update is complete
+//! upload ID                    only when the update is complete, and has left no file
 //! entry MODE CONTENT PATH
 //! pending 0 CONTENT PATH       only during an update
 //! ```
@@ -63,7 +63,7 @@ pub(super) type Versions = BTreeMap<PathBuf, Version>;
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Manifest {
-    /// The ID of the upload, unless an update is under way.
+    /// The ID of the upload, unless an update is under way or has left files.
     pub(super) upload: Option<String>,
     /// The entries of the last upload that was applied to its end.
     pub(super) entries: Versions,
@@ -171,6 +171,15 @@ impl Manifest {
                 self.pending.insert(path.clone(), content);
             }
         }
+    }
+
+    /// Records that a path is still as the `last` upload has left it, so that each later update looks at it.
+    pub(super) fn withhold(&mut self, path: &Path, last: &Self) {
+        self.upload = None;
+        match last.entries.get(path) {
+            Some(version) => self.entries.insert(path.to_owned(), *version),
+            None => self.entries.remove(path),
+        };
     }
 
     fn encode(&self) -> Vec<u8> {

@@ -9,6 +9,7 @@ use super::*;
 struct Fixture {
     folder: TempDir,
     subpath: &'static str,
+    replaces: bool,
 }
 
 /// Creates entries: `NAME=TEXT`, `NAME/` or `NAME>TARGET`, separated by spaces.
@@ -45,7 +46,11 @@ impl Fixture {
     fn new(subpath: &'static str) -> Self {
         let folder = tempfile::tempdir().unwrap();
         create(folder.path(), "volume/ image/ outside/a=safe");
-        Self { folder, subpath }
+        Self {
+            folder,
+            subpath,
+            replaces: true,
+        }
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -64,6 +69,7 @@ impl Fixture {
             upload: id.to_owned(),
             source: "upload".into(),
             target: "/app".into(),
+            replaces: self.replaces,
         };
         let own = sandbox.path().metadata().unwrap();
         let update = Update {
@@ -77,6 +83,11 @@ impl Fixture {
         let open = Place(File::open(&sandbox).unwrap().into());
         let image = Place(File::open(self.path("../image")).unwrap().into());
         let notes = keep(&open, &self.place(), Some(&image), &update)?;
+        if let Ok(listed) = fs::read_to_string(sandbox.path().join(LEFT_FILES)) {
+            let left: LeftFiles = serde_json::from_str(&listed).unwrap();
+            assert_eq!(left.paths.len(), notes.len());
+            fs::remove_file(sandbox.path().join(LEFT_FILES)).unwrap();
+        }
         assert_eq!(sandbox.path().read_dir().unwrap().count(), 0);
         Ok(notes)
     }
@@ -151,6 +162,39 @@ fn each_side_keeps_its_changes_and_a_conflict_loses_nothing() {
     fixture.start("both=1");
     let content = fixture.content();
     assert!(content.starts_with(".both.saved-1~=task .both.saved-2~=again both=1 retained"));
+}
+
+#[test]
+fn by_default_no_file_is_removed_and_no_change_of_a_container_is_replaced() {
+    let mut fixture = Fixture::new("");
+    fixture.replaces = false;
+    fixture.start("both=1 folder/a=1 gone/a=1 own=1 to-file/a=1");
+    fs::remove_dir_all(fixture.path("folder")).unwrap();
+    fixture.write("both=task folder>../outside new=task");
+    let next = "both=2 folder/a=2 new=2 own=2 to-file=2";
+    for _ in 0..2 {
+        assert_eq!(fixture.start(next).len(), 6);
+        assert_eq!(
+            fixture.content(),
+            "both=task folder>../outside gone/ gone/a=1 new=task own=2 to-file/ to-file/a=1"
+        );
+    }
+    fixture.replaces = true;
+    fixture.start(next);
+    assert_eq!(
+        fixture.content(),
+        ".both.saved-1~=task .folder.saved-1~>../outside .new.saved-1~=task both=2 folder/ folder/a=2 new=2 own=2 to-file=2"
+    );
+}
+
+#[test]
+fn an_empty_upload_leaves_the_files_of_the_one_before() {
+    let mut fixture = Fixture::new("");
+    fixture.replaces = false;
+    fixture.start("photo=1");
+    assert!(fixture.start("./")[0].contains("\"/app/photo\" stays"));
+    assert!(fixture.start("photo=2").is_empty());
+    assert_eq!(fixture.content(), "photo=2");
 }
 
 #[test]

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::has_unfinished_rollout;
-use super::{Admission, Edits, invalid};
+use super::{Admission, Edits, images, invalid};
 use crate::name::MAX_NAME_BYTES;
 use crate::request::{Expect, Refusal};
 use crate::scheduler::handle::proxies;
-use crate::spec::{Count, DiskKind, Kind, Problem, Spec, Task};
-use crate::state::{Gates, Goal, Revision, Stage, State, Workload};
+use crate::spec::{Count, DiskKind, Kind, Problem, Service, Spec, Task};
+use crate::state::{Gates, Goal, ImageGate, Revision, Stage, State, Workload};
 use crate::{Name, Version};
 
 type Checked = Result<Revision, Refusal>;
@@ -23,7 +23,7 @@ impl Admission<'_> {
     pub(super) fn put(
         &self,
         name: &Name,
-        spec: Spec,
+        mut spec: Spec,
         expect: Expect,
         edits: &mut Edits,
     ) -> Checked {
@@ -37,31 +37,54 @@ impl Admission<'_> {
         let is_stale = match expect {
             Expect::Absent if old.is_some() => return Err(Refusal::Exists(name.clone())),
             Expect::Version(version) => old.is_none_or(|it| it.current.version != version),
-            Expect::Count(count) => old.is_none_or(|it| it.count() != count),
+            Expect::Count(count) => old.is_none_or(|it| count_when_started(it) != count),
             Expect::Absent | Expect::Anything => false,
         };
         if is_stale {
             return Err(Refusal::Stale(name.clone()));
         }
-        let next = self.next_version(name, spec, edits)?;
+        if let Some(old) = old {
+            spec.task.keep_replacing(&old.spec().task);
+        }
+        let mut next = self.next_version(name, self.with_known_image(name, spec), edits)?;
         let is_new =
             old.is_none_or(|it| it.current.config != next.config || has_unfinished_rollout(it));
-        if is_new || next.spec.runs_on_deploy() {
-            edits.gates.insert(name.clone(), gates_of(old, &next));
+        let image = images::gate_of(&next, is_new, edits);
+        // It counts as new until the image is known.
+        if image == Some(ImageGate::Refresh) {
+            next.config = next.version;
+        }
+        if is_new || image.is_some() || next.spec.runs_on_deploy() {
+            let gates = Gates {
+                image,
+                ..gates_of(old, &next)
+            };
+            edits.gates.insert(name.clone(), gates);
         }
         Ok(next)
     }
 
     pub(super) fn scale(&self, name: &Name, count: u32, edits: &mut Edits) -> Checked {
-        let mut spec = self.store.service(name)?.spec().clone();
-        if let Kind::Service(service) = &mut spec.kind
-            && service.count != Count::PerAgent
-        {
-            service.count = Count::Fixed(count);
-            return self.next_version(name, spec, edits);
+        let service = self.store.service(name)?.spec().service();
+        if service.is_some_and(|it| it.count_when_started() == Count::PerAgent) {
+            let message = "a service with one instance on each agent can't be scaled";
+            return Err(invalid(name, "count", message));
         }
-        let message = "a service with one instance on each agent can't be scaled";
-        Err(invalid(name, "count", message))
+        let scale = |it: &mut Service| (it.count, it.stopped) = (Count::Fixed(count), None);
+        self.change_service(name, scale, edits)
+    }
+
+    pub(super) fn change_service(
+        &self,
+        name: &Name,
+        change: impl FnOnce(&mut Service),
+        edits: &mut Edits,
+    ) -> Checked {
+        let mut spec = self.store.service(name)?.spec().clone();
+        if let Kind::Service(service) = &mut spec.kind {
+            change(service);
+        }
+        self.next_version(name, spec, edits)
     }
 
     /// Gives the same definition a new configuration, which makes all instances outdated.
@@ -81,7 +104,15 @@ impl Admission<'_> {
         } else {
             workload.spec().clone()
         };
-        Ok(Revision::new(version, version, spec))
+        let next = Revision::new(version, version, spec);
+        if let image @ Some(_) = images::gate_of_restart(workload, &next, edits) {
+            let gates = Gates {
+                image,
+                ..Gates::default()
+            };
+            edits.gates.insert(name.clone(), gates);
+        }
+        Ok(next)
     }
 
     /// Checks the return to a version. That may also bring back a service whose removal is cancelled.
@@ -107,7 +138,7 @@ impl Admission<'_> {
         let revision = revision.ok_or_else(|| Refusal::UnknownVersion(name.clone()))?;
         let mut spec = revision.spec.clone();
         keep(&mut spec, workload.spec());
-        check_volumes(workload, &spec.task, true)?;
+        check_volumes(workload, &spec.as_written().task, true)?;
         let mut next = self.next_version(name, spec, edits)?;
         edits.gates.insert(name.clone(), Gates::default());
         edits.rolled_back.insert(name.clone());
@@ -115,6 +146,14 @@ impl Admission<'_> {
         let has_finished = workload.finished_with(revision.config).next().is_some();
         if has_finished || workload.tasks().any(|it| it.config == revision.config) {
             next.config = revision.config;
+        }
+        // Nobody has asked to remove the files that later versions have brought.
+        if next.config == next.version {
+            next.spec
+                .task
+                .files
+                .iter_mut()
+                .for_each(|it| it.replaces = false);
         }
         Ok(next)
     }
@@ -135,7 +174,10 @@ impl Admission<'_> {
             spec.keep_image_rules(&same.spec);
         }
         let config = same.map_or(edits.version, |it| it.config);
-        Ok(Revision::new(edits.version, config, spec))
+        Ok(Revision {
+            unresolved: same.and_then(|it| it.unresolved.clone()),
+            ..Revision::new(edits.version, config, spec)
+        })
     }
 
     /// Returns the mistakes of a task that only the state and the settings reveal.
@@ -162,6 +204,14 @@ impl Admission<'_> {
             problems.push(Problem::new("volumes", message));
         }
         problems
+    }
+}
+
+/// Returns the number of a service's instances, or the one that it had before it was stopped.
+fn count_when_started(workload: &Workload) -> u32 {
+    match workload.spec().service().map(Service::count_when_started) {
+        Some(Count::Fixed(count)) => count,
+        _ => workload.count(),
     }
 }
 
@@ -213,7 +263,7 @@ fn check_volumes(old: &Workload, task: &Task, is_rollback: bool) -> Result<(), R
         });
         mounts.collect()
     };
-    let (before, after) = (mounts(&old.spec().task), mounts(task));
+    let (before, after) = (mounts(&old.spec().as_written().task), mounts(task));
     let includes = |all: &BTreeMap<_, _>, part: &BTreeMap<String, _>| {
         part.iter()
             .all(|(path, mount)| all.get(path) == Some(mount))
@@ -230,7 +280,10 @@ fn check_volumes(old: &Workload, task: &Task, is_rollback: bool) -> Result<(), R
 }
 
 /// Returns the latest version that is current, serves, runs or has finished, and whose instances suit `spec`.
-fn version_with_same_instances<'a>(workload: &'a Workload, spec: &Spec) -> Option<&'a Revision> {
+pub(crate) fn version_with_same_instances<'a>(
+    workload: &'a Workload,
+    spec: &Spec,
+) -> Option<&'a Revision> {
     let running = workload.tasks().map(|it| it.version);
     let running = running.chain(workload.finished.values().map(|it| it.version));
     let versions: BTreeSet<_> = running
@@ -263,8 +316,14 @@ fn gates_of(old: Option<&Workload>, next: &Revision) -> Gates {
 pub(crate) fn keep_scale(earlier: &mut Spec, present: &Spec) {
     match (&mut earlier.kind, &present.kind) {
         (Kind::Service(earlier), Kind::Service(present)) => {
-            if let (Count::Fixed(_), Count::Fixed(_)) = (earlier.count, present.count) {
-                earlier.count = present.count;
+            earlier.start();
+            if let (Count::Fixed(_), count @ Count::Fixed(_)) =
+                (earlier.count, present.count_when_started())
+            {
+                earlier.count = count;
+            }
+            if present.stopped.is_some() {
+                earlier.stop();
             }
         }
         (Kind::Job(earlier), Kind::Job(present)) => earlier.disabled = present.disabled,

@@ -31,6 +31,8 @@ pub(crate) struct Edits {
     pub(crate) groups: BTreeMap<Name, Option<Group>>,
     /// Whether a service or group was named, even without a difference.
     pub(crate) needs_deployment: bool,
+    /// Whether its definitions and restarts look for newer images.
+    pub(crate) pulls_images: bool,
     /// The service ports that were requested or assigned.
     pub(crate) ports: BTreeSet<u16>,
 }

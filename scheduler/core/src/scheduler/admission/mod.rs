@@ -6,6 +6,7 @@
 mod definition;
 mod edits;
 mod group_volumes;
+mod images;
 mod networks;
 mod on_deploy;
 mod parents;
@@ -17,11 +18,11 @@ use std::time::Duration;
 
 use super::parts::{Ports, Settings, Store};
 use crate::request::{Change, Refusal};
-use crate::spec::Problem;
+use crate::spec::{Problem, Service};
 use crate::state::{Group, Stage, Workload};
 use crate::{Name, Timestamp};
 
-pub(super) use definition::keep_scale;
+pub(super) use definition::{keep_scale, version_with_same_instances};
 pub(super) use edits::Edits;
 pub(super) use publishing::protect_proxy;
 
@@ -42,6 +43,7 @@ impl Admission<'_> {
         let mut edits = Edits {
             version: now.max(self.store.version + Duration::from_millis(1 + u64::from(restarts))),
             needs_deployment: changes.is_empty(),
+            pulls_images: changes.contains(&Change::PullImages),
             ports: self.requested_ports(&changes),
             ..Edits::default()
         };
@@ -49,6 +51,7 @@ impl Admission<'_> {
             self.add_change(change, &mut edits)?;
         }
         on_deploy::add_awaited_jobs(self.store, &mut edits);
+        images::hold_others(self.store, &mut edits);
         edits.needs_deployment |= !edits.groups.is_empty();
         self.check_limits(&edits)?;
         parents::hand_down_triggers(self.store, &mut edits);
@@ -75,11 +78,20 @@ impl Admission<'_> {
                 edits.wiped_groups.insert(group);
                 return Ok(());
             }
+            Change::PullImages => return Ok(()),
             Change::Put { name, spec, expect } => {
                 (Some(self.put(&name, *spec, expect, edits)?), name)
             }
             Change::Scale(name, count) => (Some(self.scale(&name, count, edits)?), name),
             Change::Restart(name) => (Some(self.restart(&name, edits)?), name),
+            Change::Stop(name) => (
+                Some(self.change_service(&name, Service::stop, edits)?),
+                name,
+            ),
+            Change::Start(name) => (
+                Some(self.change_service(&name, Service::start, edits)?),
+                name,
+            ),
             Change::Rollback(name, to) => {
                 (Some(self.roll_back(&name, to, |_, _| {}, edits)?), name)
             }

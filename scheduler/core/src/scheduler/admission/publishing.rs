@@ -29,6 +29,7 @@ impl Admission<'_> {
             Change::Put { name, .. }
             | Change::Rollback(name, _)
             | Change::Revert(name, _)
+            | Change::Stop(name)
             | Change::Remove(name)
             | Change::Retire(name) => protect_proxy(self.store, name),
             _ => Ok(()),

@@ -68,9 +68,11 @@ impl Deployer<'_> {
         let deployment = deployment.ok_or_else(|| Refusal::UnknownDeployment(id.clone()))?;
         let service = |action: &Action| self.store.workload(&action.name);
         let mut services = deployment.actions().filter_map(service);
-        // A version whose jobs have not succeeded must not start, so it is always reverted.
+        // A version without its image, or whose jobs have not succeeded, must not start. So it is always reverted.
         let awaits_run = |it: &Workload| {
-            !it.gates.jobs.is_empty() || (it.spec().runs_on_deploy() && it.stage != Stage::Done)
+            it.gates.image.is_some()
+                || !it.gates.jobs.is_empty()
+                || (it.spec().runs_on_deploy() && it.stage != Stage::Done)
         };
         if should_revert || services.any(awaits_run) {
             let changes = deployment.actions().map(undo).collect();

@@ -171,7 +171,9 @@ impl<'a> TaskEnd<'a> {
         if let EndCause::Stopped | EndCause::NotLaunched = self.cause {
             return;
         }
-        if self.is_success() {
+        if self.is_success()
+            || (self.cause == EndCause::Failed && self.own_exit() == Some(Restart::Never))
+        {
             return self.record_finished(service);
         }
         service.restarts += 1;
@@ -199,6 +201,7 @@ impl<'a> TaskEnd<'a> {
             version: instance.version,
             config: instance.config,
             staged: instance.staged,
+            has_failed: self.cause == EndCause::Failed,
         };
         service.finished.insert(instance.id.clone(), finished);
         // Its earlier failures are no crash loop any more.
@@ -236,16 +239,20 @@ impl<'a> TaskEnd<'a> {
 
     /// Returns whether a job's attempt has succeeded, or an instance with `restart: on-failure` has done its work.
     fn is_success(&self) -> bool {
+        let has_done_its_work = self.own_exit().is_some_and(|it| it != Restart::Always);
+        self.cause == EndCause::Finished && (self.instance.run.is_some() || has_done_its_work)
+    }
+
+    /// Returns the policy of its service, if the task has exited by itself.
+    fn own_exit(&self) -> Option<Restart> {
         let service = self.workload.serving_spec().service();
         let own = self
             .workload
             .canary()
             .filter(|it| it.config == self.instance.config);
         let service = own.and_then(|it| it.spec.service()).or(service);
-        let has_done_its_work = self.update.is_own_exit
-            && self.instance.phase != Phase::Killing
-            && service.is_some_and(|it| it.restart == Restart::OnFailure);
-        self.cause == EndCause::Finished && (self.instance.run.is_some() || has_done_its_work)
+        (self.update.is_own_exit && self.instance.phase != Phase::Killing)
+            .then_some(service?.restart)
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use extensions::images::FilesId;
 use messages::v1::TaskState;
 
 use super::volume_mounts;
@@ -15,8 +16,8 @@ use crate::scheduler::Turn;
 use crate::scheduler::parts::{Agents, Descriptions, Ports, Routers, Settings, Store};
 use crate::spec::{PodContainer, Spec, variable_prefix};
 use crate::state::{
-    Agent, ContainerTask, Health, Instance, Revision, Run, Shortage, VolumeName, Workload,
-    authority, instance_prefix,
+    Agent, ContainerFiles, ContainerTask, Health, Instance, Revision, Run, Shortage, VolumeName,
+    Workload, authority, instance_prefix,
 };
 use crate::{Name, Timestamp, proxy};
 
@@ -179,7 +180,10 @@ impl<'a> Launcher<'a> {
             ..Instance::default()
         };
         volume_mounts::task_launched(self.store, name, &instance, &allotment.disks, turn.now);
+        let files = (revision.spec.task.keeps_files())
+            .then(|| self.give_files(name, revision, &instance, turn));
         let parts = TaskParts {
+            files: files.flatten(),
             name,
             revision,
             instance: &instance,
@@ -208,6 +212,11 @@ impl<'a> Launcher<'a> {
     }
 
     fn check_reach(&self, name: &Name, spec: &Spec, agent: &Agent) -> Result<(), Shortage> {
+        // An offer doesn't tell the release.
+        let known = self.agents.get(&agent.id);
+        if let Some(extension) = known.and_then(|it| it.agent.missing_extension(&spec.task)) {
+            return Err(Shortage::Extension(extension));
+        }
         check_reach(self.store, (self.proxies, self.routers), name, spec, agent)
     }
 
@@ -231,6 +240,37 @@ impl<'a> Launcher<'a> {
             .all(is_allowed)
             .then_some(())
             .ok_or(Shortage::Volume)
+    }
+
+    /// Gives a task the files that an earlier one has left on its agent, or else new ones.
+    fn give_files(
+        &mut self,
+        name: &Name,
+        revision: &Revision,
+        instance: &Instance,
+        turn: &mut Turn<'_, '_>,
+    ) -> Option<FilesId> {
+        let workload = self.store.edit(name)?;
+        // Files and volumes stay together.
+        let is_own = |it: &ContainerFiles| {
+            it.instance == instance.id || !workload.instances.contains_key(&it.instance)
+        };
+        let left = (workload.vacant_files(revision))
+            .filter(|(_, it)| it.agent == instance.agent.id && is_own(it))
+            .max_by_key(|(_, it)| it.instance == instance.id);
+        let id = left.map_or_else(
+            || FilesId::new(turn.env.uuid().as_u128()),
+            |it| it.0.clone(),
+        );
+        let files = ContainerFiles {
+            agent: instance.agent.id.clone(),
+            address: instance.agent.daemon(),
+            instance: instance.id.clone(),
+            task_id: instance.task_id.clone(),
+            version: revision.version,
+        };
+        workload.container_files.insert(id.clone(), files);
+        Some(id)
     }
 
     /// Adds a task to the list of its private network. Its container waits on the agent until that list arrives.

@@ -10,6 +10,8 @@ mod destinations;
 pub(super) mod drains;
 mod ends;
 mod health;
+mod image_lookup;
+pub(super) mod images;
 mod imports;
 pub(super) mod launches;
 pub(super) mod migrations;

@@ -82,6 +82,7 @@ pub(crate) fn show(store: &mut Store, fit: &Fit<'_>, plan: &Plan, now: Timestamp
             .replaceable_in_place(revision)
             .any(|it| fit.why_too_full(it, &revision.spec.task).is_some()),
         network_obstacle: fit.network_obstacle(&revision.spec.task),
+        old_agent: fit.old_agent(&revision.spec.task),
         role: fit.role.to_string(),
         ..before.cloned().unwrap_or_default()
     });
@@ -98,7 +99,10 @@ pub(crate) fn drop_if_terminated(
     let workload = store.workloads.get(name).cloned();
     if let Some(workload) = workload.filter(|it| it.is_removed && it.deployment.is_none()) {
         store.release_service_ports(name);
-        if workload.instances.is_empty() && store.own_volumes(name).next().is_none() {
+        if workload.instances.is_empty()
+            && workload.container_files.is_empty()
+            && store.own_volumes(name).next().is_none()
+        {
             store.drop_workload(name);
             queue.forget(name);
             turn.timers.set(Timer::Plan(name.clone()), None);

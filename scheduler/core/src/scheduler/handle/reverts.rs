@@ -9,8 +9,8 @@ use crate::request::Change;
 use crate::scheduler::Turn;
 use crate::scheduler::admission::{Edits, keep_scale};
 use crate::scheduler::parts::Store;
-use crate::state::{Action, Deployment, Outcome, Stage, Workload};
-use crate::{Name, Version};
+use crate::state::{Action, Deployment, Outcome, Phase, Stage, Workload};
+use crate::{Name, Version, shell_word};
 
 /// Services whose current versions end, each with the reason.
 type FailedVersions = Vec<(Name, String)>;
@@ -33,6 +33,15 @@ impl Deployer<'_> {
                 failures.push((action.name.clone(), reason));
             }
         }
+        self.fail_with_dependents(failures, turn);
+    }
+
+    /// Ends the current versions of services, and those that wait for them.
+    pub(super) fn fail_with_dependents(
+        &mut self,
+        mut failures: FailedVersions,
+        turn: &mut Turn<'_, '_>,
+    ) {
         let failed: BTreeSet<_> = failures.iter().map(|(name, _)| name.clone()).collect();
         failures.extend(waiting_for(self.store, &failed, "has failed", &failed));
         self.fail_versions(failures, turn);
@@ -76,6 +85,14 @@ impl Deployer<'_> {
             reason = format!("{reason}. It can't be reverted: {refusal}");
             None
         });
+        let is_spared = |it: &&Name| self.store.workload(it).is_some_and(spares_data);
+        if let Some(name) = failures.keys().find(is_spared) {
+            let (cause, name) = (reason.trim_end_matches('.'), shell_word(name.as_str()));
+            reason = format!(
+                "{cause}. It stays, since it may have changed its volumes, and succeeds if it recovers. \
+                 `mesos rollback {name}` starts the old version on that data"
+            );
+        }
         if !others.is_empty() {
             let cause = reason.trim_end_matches('.');
             reason = format!("{cause}. Services that don't wait for it keep their change");
@@ -173,7 +190,9 @@ fn waiting_for(
 /// A service that never had a good version stays, so that its failure can be inspected. So does a job, which serves nothing.
 fn revert_change(store: &Store, deployment: &Deployment, action: &Action) -> Option<Change> {
     let (name, workload) = (action.name.clone(), store.workload(&action.name)?);
-    let may_revert = workload.spec().service()?.rollout.auto_revert && deployment.reverts.is_none();
+    let may_revert = workload.spec().service()?.rollout.auto_revert
+        && deployment.reverts.is_none()
+        && !spares_data(workload);
     match (workload.stage, workload.stable.filter(|_| may_revert)) {
         // A later request may have scaled the waiting service. `Revert` keeps that count, and `undo` would not.
         (Stage::Waiting { before, since }, _)
@@ -192,6 +211,24 @@ fn revert_change(store: &Store, deployment: &Deployment, action: &Action) -> Opt
         }
         _ => None,
     }
+}
+
+/// Returns whether a failed version stays only because the stable one might not understand its data.
+fn spares_data(workload: &Workload) -> bool {
+    let (spec, config) = (workload.spec(), workload.current.config);
+    // An image's own check is no reason to kill a migration.
+    let is_only_slow = spec
+        .task
+        .resolved_image()
+        .is_some_and(|it| it.has_added_check)
+        && workload
+            .tasks()
+            .any(|it| it.config == config && it.phase == Phase::Running);
+    spec.service()
+        .is_some_and(|it| it.rollout.auto_revert && (it.rollout.spares_data || is_only_slow))
+        && workload.stable.is_some()
+        && !matches!(workload.stage, Stage::Waiting { .. })
+        && workload.has_unproven_data()
 }
 
 /// Returns whether a revert to `version` would change a workload.

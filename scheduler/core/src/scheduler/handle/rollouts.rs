@@ -1,4 +1,4 @@
-//! The stages of a service's new version. It waits for its dependencies and then for its jobs, runs as canaries until a
+//! The stages of a service's new version. It waits for its image, its dependencies and its jobs, runs as canaries until a
 //! user promotes it, is rolled out, and is done.
 //!
 //! A job that runs on deployment has the same stages. Its rollout is one run.
@@ -23,6 +23,9 @@ pub(crate) fn start_unless_waiting(store: &mut Store, name: &Name, now: Timestam
     // Start no run without a deployment: it isn't recorded yet, or it has failed.
     if current.spec.runs_on_deploy() && workload.deployment.is_none() {
         return None;
+    }
+    if workload.gates.image.is_some() {
+        return Some(Wait::Image(String::new()));
     }
     // Another service may have started the runs, and their results are not kept for ever.
     if let Some(failed @ Wait::Failed(_)) = review_runs(store, name) {

@@ -51,7 +51,7 @@ pub(crate) fn received(
     }
     // Wait for the executor's own update: only that one says whether the instance has finished by itself.
     let may_finish =
-        (workload.spec_of(&old).service()).is_some_and(|it| it.restart == Restart::OnFailure);
+        (workload.spec_of(&old).service()).is_some_and(|it| it.restart != Restart::Always);
     if may_finish && update.hides_own_exit() && may_be_resent {
         return;
     }

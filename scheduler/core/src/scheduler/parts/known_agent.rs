@@ -84,6 +84,7 @@ impl KnownAgent {
             agent: Arc::new(Agent {
                 port: info.port.and_then(|port| u16::try_from(port).ok()),
                 ip: (listed.pid().parse::<Pid>().ok()).map(|it| it.address.ip().to_string()),
+                release: Some(listed.version.clone()).filter(|it| !it.is_empty()),
                 ..Agent::new(id, &info.hostname, &info.attributes, domain)
             }),
             presence,

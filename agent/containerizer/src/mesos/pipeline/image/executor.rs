@@ -83,7 +83,7 @@ pub(super) fn move_into_image(
 
 /// Returns the flag by which the command executor reports an image's `VOLUME` and `EXPOSE`.
 fn status_labels(image: &Config, rules: ImageRules) -> Option<String> {
-    let labels = engine::declarations::labels(&image.volumes, &image.exposed_ports);
+    let labels = extensions::declarations::labels(&image.volumes, &image.exposed_ports);
     if rules != ImageRules::Docker || labels.is_empty() {
         return None;
     }

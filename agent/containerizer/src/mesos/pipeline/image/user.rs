@@ -2,6 +2,7 @@
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown, fchown};
+use std::sync::Arc;
 
 use images::{Config, Lease};
 use launch::Credentials;
@@ -11,7 +12,7 @@ use rustix::process::geteuid;
 
 use super::super::{Pipeline, earlier};
 use super::public_files;
-use crate::container::Kind;
+use crate::container::{Container, Kind};
 use crate::containerizer::LaunchError;
 use crate::provisioner::user::Accounts;
 use crate::provisioner::{Inside, failed};
@@ -158,6 +159,31 @@ impl Pipeline {
             relies_on_confinement,
             home: accounts.home(uid).to_owned(),
         })
+    }
+
+    /// Switches to the user of the parent's image that a session asks for, if the task could have chosen any itself.
+    pub(super) fn switch_session_user(&mut self) -> Result<(), LaunchError> {
+        let name = extensions::session::user(&self.config.command);
+        let Some(name) = name.filter(|_| self.container.kind == Kind::Session) else {
+            return Ok(());
+        };
+        let is_allowed = |(parent, inside): &(Arc<Container>, Inside)| {
+            inside.relies_on_confinement
+                || (self.owner.is_none() && parent.record.get().runs_as_root)
+        };
+        let parent = self.parent_in_image().filter(is_allowed);
+        let Some(image) = parent.and_then(|it| self.shared.provisioner.last_image(&it.0.id)) else {
+            return Err(LaunchError::Unsupported(format!(
+                "the command can't run as '{name}': that needs a task with an image of its own, which runs as root or \
+                 is confined (docker/confinement in --isolation)"
+            )));
+        };
+        let accounts = Accounts::read(&image)?;
+        let user = accounts.credentials(if name == "root" { "0" } else { name })?;
+        let home = accounts.home(user.uid).to_owned();
+        self.config.environment.push(("HOME".to_owned(), home));
+        self.info.user = Some(user);
+        Ok(())
     }
 
     /// Gives the sandbox and the logs to a user of the image. If it `is_shared`, the task's own user can write there.

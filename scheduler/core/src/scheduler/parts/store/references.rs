@@ -1,6 +1,7 @@
 //! The store's indexes of what definitions refer to: used services, parent jobs, service ports and dependencies.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use imbl::OrdMap;
 
@@ -21,6 +22,7 @@ pub(super) struct References {
     service_ports: BTreeMap<u16, Name>,
     /// The services with one instance on each agent.
     per_agent: BTreeSet<Name>,
+    awaiting_images: BTreeSet<Name>,
     /// The latest result of [`Store::unfinished_within`] for each question, where the next search begins.
     /// Many services may wait for the same large group.
     searches: BTreeMap<(Name, Version, bool), Option<Name>>,
@@ -106,6 +108,12 @@ impl Store {
         found
     }
 
+    /// Iterates over the workloads whose deployments wait for images.
+    pub(crate) fn awaiting_images(&self) -> impl Iterator<Item = &Arc<Workload>> {
+        let names = self.references.awaiting_images.iter();
+        names.filter_map(|it| self.workloads.get(it))
+    }
+
     pub(super) fn index_definition(&mut self, workload: &Workload) {
         let (name, spec, index) = (&workload.name, workload.spec(), &mut self.references);
         if spec.service().is_some() {
@@ -133,6 +141,9 @@ impl Store {
         let (workload, index) = (self.state.workloads.get(name), &mut self.references);
         let is_per_agent = workload.is_some_and(|it| it.is_per_agent());
         set_member(&mut index.per_agent, name, is_per_agent);
+        let awaits_image =
+            workload.is_some_and(|it| it.gates.image.is_some() && it.deployment.is_some());
+        set_member(&mut index.awaiting_images, name, awaits_image);
         let used = workload.map(|it| used_services(it)).unwrap_or_default();
         let before = index.used.remove(name).unwrap_or_default();
         for service in used.symmetric_difference(&before) {

@@ -29,6 +29,25 @@ pub fn labels(volumes: &[String], ports: &[String]) -> Vec<Label> {
     labels
 }
 
+/// Iterates over the paths of `VOLUME` in the labels of a status update.
+pub fn volumes(labels: &[Label]) -> impl Iterator<Item = &str> {
+    values(labels, VOLUME_LABEL)
+}
+
+/// Iterates over the ports of `EXPOSE`, such as `80/tcp`.
+pub fn ports(labels: &[Label]) -> impl Iterator<Item = &str> {
+    values(labels, PORT_LABEL)
+}
+
+fn values<'a>(labels: &'a [Label], key: &'a str) -> impl Iterator<Item = &'a str> {
+    let own = labels
+        .iter()
+        .filter(move |it| it.key == key)
+        .map(Label::value);
+    own.take(MAX_LABELS)
+        .filter(|it| it.len() <= MAX_VALUE_BYTES)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,0 +1,179 @@
+//! The settings of an image with Docker's rules for which Mesos' protocol has no field. They travel as JSON in a label.
+//!
+//! Any framework can set that label, so no setting in it may give a task more rights.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::PathBuf;
+
+use messages::v1::Labels;
+use serde::{Deserialize, Serialize};
+
+use crate::images::FilesId;
+
+const LABEL: &str = "image_settings";
+
+/// A URI that agents since 1.13 leave out. Earlier ones ignore the label but fail to fetch this, so no task starts
+/// without its settings, even if the scheduler doesn't know the agent's release.
+pub const REQUIREMENT_URI: &str = "/this-task-needs-an-agent-of-mesos-1.13-or-later";
+
+/// The file in a task's sandbox with a [`LeftFiles`] on each line.
+pub const LEFT_FILES: &str = ".mesos-left-files";
+
+/// Maximum number of folders in memory.
+const MAX_TMPFS: usize = 32;
+
+/// Maximum number of uploads in volumes.
+const MAX_KEPT: usize = 100;
+
+/// The content of the label. An agent refuses keys that it doesn't know, so later ones are left out unless they are set.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct ImageSettings {
+    /// Whether the task's command is process 1 of the container, in place of the executor.
+    pub is_process_1: bool,
+    /// Whether the image keeps its own user beside public files of the host, such as `/etc/localtime`.
+    pub keeps_user: bool,
+    /// Whether the task can't change the image's files.
+    pub read_only: bool,
+    /// The folders in memory, by their paths.
+    pub tmpfs: BTreeMap<PathBuf, Tmpfs>,
+    /// The uploads to put into its persistent volumes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub kept: Vec<Kept>,
+    /// The folder in which the command starts, in place of the image's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub working_dir: Option<String>,
+    /// The ID under which its changes to the image outlive the task. The next task of the same framework and role that
+    /// names the ID gets them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lasting: Option<FilesId>,
+}
+
+/// The options of a folder in memory. The defaults are those of `docker run --tmpfs`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Tmpfs {
+    /// Its size. By default half of the machine's memory.
+    pub megabytes: Option<u32>,
+    /// Its permission bits. By default those of the folder that it hides, or else 1777.
+    pub mode: Option<u32>,
+    /// The ID of its owner.
+    pub uid: u32,
+    /// The ID of its group.
+    pub gid: u32,
+    /// Whether programs in it can be executed.
+    pub exec: bool,
+}
+
+/// An uploaded file or folder that lives in a persistent volume, where containers may change it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Kept {
+    /// An ID that changes with its content.
+    pub upload: String,
+    /// The path in the sandbox at which the fetcher has unpacked it.
+    pub source: PathBuf,
+    /// Its path in the container, at or below that of a persistent volume.
+    pub target: PathBuf,
+    /// Whether it also removes the files that it no longer has, and replaces those that a container has changed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replaces: bool,
+}
+
+/// The files in a volume that differ from their upload, because it has not replaced them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LeftFiles {
+    /// The first of them, by their paths in the container.
+    pub paths: Vec<(String, LeftCause)>,
+    /// The number of the others.
+    pub further: usize,
+}
+
+/// The reason why a file in a volume differs from its upload.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum LeftCause {
+    /// The upload no longer has it.
+    Removed,
+    /// Both the upload and a container have changed it.
+    Changed,
+}
+
+impl fmt::Display for LeftCause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Removed => "the deployment no longer has it",
+            Self::Changed => "the program has changed it",
+        })
+    }
+}
+
+/// Returns the value of the label.
+pub fn label(labels: Option<&Labels>) -> Option<&str> {
+    crate::find(labels, LABEL)
+}
+
+impl ImageSettings {
+    /// Adds the label to those of a task.
+    pub fn mark(&self, labels: &mut Option<Labels>) {
+        // Only paths that are no texts fail.
+        crate::add(
+            labels,
+            LABEL,
+            serde_json::to_string(self).unwrap_or_default(),
+        );
+    }
+
+    /// Parses the value of the label.
+    ///
+    /// # Errors
+    ///
+    /// Returns a message for users if a setting is unknown or invalid.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let invalid = |reason| format!("the label '{LABEL}' {reason}");
+        let parsed = serde_json::from_str::<Self>(text);
+        let settings = parsed.map_err(|error| invalid(format!("is invalid: {error}")))?;
+        let is_below_root = |path: &PathBuf| path.is_absolute() && path.file_name().is_some();
+        if settings.tmpfs.len() > MAX_TMPFS || !settings.tmpfs.keys().all(is_below_root) {
+            return Err(invalid(format!(
+                "may have at most {MAX_TMPFS} 'tmpfs', each at an absolute path below /"
+            )));
+        }
+        if settings.kept.len() > MAX_KEPT {
+            return Err(invalid(format!("may have at most {MAX_KEPT} 'kept'")));
+        }
+        Ok(settings)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unknown_setting_and_a_path_outside_of_the_image_are_refused() {
+        let parsed = ImageSettings::parse(r#"{"tmpfs": {"/run": {"exec": true}}}"#).unwrap();
+        assert!(parsed.tmpfs.values().all(|it| it.exec));
+        for text in [
+            "yes",
+            r#"{"privileged": true}"#,
+            r#"{"tmpfs": {"run": {}}}"#,
+            r#"{"tmpfs": {"/": {}}}"#,
+            r#"{"tmpfs": {"/run": {"suid": true}}}"#,
+            r#"{"lasting": "../other"}"#,
+        ] {
+            let error = ImageSettings::parse(text).unwrap_err();
+            assert!(error.contains(LABEL), "{error}");
+        }
+    }
+
+    #[test]
+    fn the_defaults_have_only_keys_that_release_1_13_knows() {
+        let mut labels = None;
+        ImageSettings::default().mark(&mut labels);
+        let expected = r#"{"is_process_1":false,"keeps_user":false,"read_only":false,"tmpfs":{}}"#;
+        assert_eq!(label(labels.as_ref()), Some(expected));
+    }
+}

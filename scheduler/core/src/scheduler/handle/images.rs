@@ -1,0 +1,156 @@
+//! The first gate of a deployment. Its new versions wait until the images of all are found, and fail together if one isn't.
+//! So a wrong tag stops nothing.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use extensions::images::Mode;
+
+use super::Deployer;
+use super::image_lookup::{Finding, Lookup};
+use crate::scheduler::Turn;
+use crate::scheduler::admission::version_with_same_instances;
+use crate::scheduler::parts::{Agents, ImageRequests, Store};
+use crate::state::{Gates, ImageGate, Revision, Stage, Workload};
+use crate::{DeploymentId, Name};
+
+impl Deployer<'_> {
+    /// Asks for the images that deployments wait for, and lets those go on or fail whose answers are complete.
+    pub(crate) fn review_images(
+        &mut self,
+        agents: &Agents,
+        requests: &mut ImageRequests,
+        turn: &mut Turn<'_, '_>,
+    ) {
+        let mut by_deployment = BTreeMap::<DeploymentId, Vec<Arc<Workload>>>::new();
+        for workload in self.store.awaiting_images() {
+            let waiting = workload
+                .deployment
+                .clone()
+                .map(|it| by_deployment.entry(it).or_default());
+            waiting
+                .into_iter()
+                .for_each(|it| it.push(Arc::clone(workload)));
+        }
+        let mut progress = BTreeMap::new();
+        for workloads in by_deployment.into_values() {
+            let mut findings = Vec::new();
+            for workload in &workloads {
+                let mut lookup = Lookup {
+                    store: self.store,
+                    agents,
+                    settings: self.settings,
+                    requests,
+                    workload,
+                };
+                let mode = workload.gates.image.and_then(ImageGate::mode);
+                findings.push((&**workload, mode.map(|it| lookup.advance(it, turn))));
+            }
+            self.conclude(&findings, &mut progress, turn);
+        }
+        requests.end_round(progress);
+    }
+
+    /// Acts on the findings of one deployment. A workload without one only waits for the others.
+    fn conclude(
+        &mut self,
+        findings: &[(&Workload, Option<Finding>)],
+        progress: &mut BTreeMap<Name, String>,
+        turn: &mut Turn<'_, '_>,
+    ) {
+        let failure = findings.iter().find_map(|(it, finding)| match finding {
+            Some(Finding::Failed(reason)) => Some((&it.name, reason)),
+            _ => None,
+        });
+        if let Some((name, reason)) = failure {
+            let others = findings
+                .iter()
+                .map(|it| &it.0.name)
+                .filter(|it| *it != name);
+            let others = others.map(|it| (it.clone(), format!("the image of {name} can't be had")));
+            let own = (name.clone(), format!("{reason}. Nothing was stopped"));
+            return self.fail_with_dependents([own].into_iter().chain(others).collect(), turn);
+        }
+        let before = progress.len();
+        for (workload, finding) in findings {
+            if let Some(Finding::Waiting(text)) = finding {
+                progress.insert(workload.name.clone(), text.clone());
+            }
+        }
+        if progress.len() == before {
+            for (workload, finding) in findings {
+                let may_have_volumes = !self.settings.role_of(self.store, &workload.name).is_any();
+                pass(self.store, workload, finding.as_ref(), may_have_volumes);
+            }
+        }
+    }
+}
+
+/// Completes a version with its image, and opens the gate.
+fn pass(store: &mut Store, old: &Workload, finding: Option<&Finding>, may_have_volumes: bool) {
+    let (mut workload, mut revision) = (old.clone(), Revision::clone(&old.current));
+    match finding {
+        Some(Finding::Found(image)) => {
+            revision.spec = revision.spec.with_image(image, may_have_volumes)
+        }
+        Some(Finding::Unresolved(reason)) => {
+            revision.spec = revision.spec.as_written().into_owned();
+            revision.unresolved.clone_from(reason);
+        }
+        _ => {}
+    }
+    let may_keep_instances = workload.gates.image.take() == Some(ImageGate::Refresh);
+    if may_keep_instances && revision.spec.service().is_some() {
+        workload.revisions.remove(&revision.version);
+        let same = version_with_same_instances(&workload, &revision.spec);
+        revision.config = same.map_or(revision.config, |it| it.config);
+    }
+    let serving = old
+        .target()
+        .filter(|it| it.spec.service().is_some() && it.config == revision.config);
+    if serving.is_some() {
+        workload.gates = Gates::default();
+    }
+    match serving.filter(|it| it.spec == revision.spec && old.stable == Some(it.version)) {
+        // There is no newer image. Repeated deployments must not push the versions for a rollback out of the history.
+        Some(unchanged) => {
+            (workload.current, workload.stage) = (Arc::clone(unchanged), Stage::Done)
+        }
+        None => {
+            workload.current = Arc::new(revision);
+            (workload.revisions).insert(workload.current.version, Arc::clone(&workload.current));
+        }
+    }
+    store.define(workload);
+}
+
+/// Lets the agents remove the files of a workload's containers that no task will get again.
+pub(crate) fn release_files(
+    store: &mut Store,
+    requests: &mut ImageRequests,
+    name: &Name,
+    turn: &Turn<'_, '_>,
+) {
+    let workload = store
+        .workloads
+        .get(name)
+        .filter(|it| !it.container_files.is_empty());
+    for id in workload.map(|it| it.surplus_files()).unwrap_or_default() {
+        let files = store
+            .edit(name)
+            .and_then(|it| it.container_files.remove(&id));
+        if let Some(agent) = files.and_then(|it| it.address) {
+            requests.release(agent, id, turn.now);
+        }
+    }
+}
+
+impl ImageGate {
+    fn mode(self) -> Option<Mode> {
+        match self {
+            Self::Find => Some(Mode::Find),
+            Self::Refresh | Self::RefreshAndRestart => Some(Mode::Refresh),
+            Self::Others => None,
+        }
+    }
+}

@@ -1,0 +1,194 @@
+//! The image that a version's tag stood for when it was deployed, and what that image adds to the definition.
+//!
+//! A stored definition has these additions as ordinary volumes and checks, so plans need not know their origin.
+//! [`Spec::as_written`] takes them away again, for all that shows or compares what a user has sent.
+
+use std::borrow::Cow;
+use std::path::Path;
+use std::time::Duration;
+
+use extensions::images::{self, Image, Test, Timing};
+use serde::{Deserialize, Serialize};
+
+use super::validate::MAX_UNHEALTHY_AFTER;
+use super::{
+    Checker, DiskChoice, Engine, HealthCheck, Kind, Probe, Spec, Task, UNSIZED_MEGABYTES, Volume,
+    VolumeSource,
+};
+
+/// Docker's default for both the interval and the timeout of a check.
+const CHECK_TIME: Duration = Duration::from_secs(30);
+
+/// Docker's default number of failed checks after which a container is unhealthy.
+const CHECK_FAILURES: u32 = 3;
+
+/// Maximum number of an image's `VOLUME`s that get a volume, and maximum length of their paths.
+const MAX_VOLUMES: usize = 32;
+const MAX_PATH_BYTES: usize = 200;
+
+/// An image, and its additions to a definition.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ResolvedImage {
+    /// The image.
+    pub image: Image,
+    /// The paths of `VOLUME` for which a volume was added.
+    pub added_volumes: Vec<String>,
+    /// Whether the service's only health check is the image's.
+    pub has_added_check: bool,
+    /// Whether [`Service::keeps_files`](super::Service::keeps_files) is in effect.
+    pub keeps_files: bool,
+}
+
+/// The use of an image's `HEALTHCHECK` in a service without a check of its own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ImageCheck {
+    /// It doesn't run.
+    Off,
+    /// It runs. These settings replace the image's.
+    On(Timing),
+}
+
+impl Default for ImageCheck {
+    fn default() -> Self {
+        Self::On(Timing::default())
+    }
+}
+
+impl ImageCheck {
+    pub(super) fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Returns the check that judges as Docker does: it gates a rollout, and kills nothing.
+    fn of(self, check: &images::HealthCheck) -> Option<HealthCheck> {
+        let (Self::On(own), usual) = (self, check.timing) else {
+            return None;
+        };
+        let failures = own.failures.or(usual.failures).unwrap_or(CHECK_FAILURES);
+        Some(HealthCheck {
+            probe: match &check.test {
+                Test::Shell(script) => Probe::Command(script.clone()),
+                Test::Program(words) => Probe::Program(words.clone()),
+            },
+            checker: Checker::Any,
+            grace: own.grace.or(usual.grace).unwrap_or_default(),
+            interval: own.interval.or(usual.interval).unwrap_or(CHECK_TIME),
+            timeout: own.timeout.or(usual.timeout).unwrap_or(CHECK_TIME),
+            delay: Duration::ZERO,
+            max_failures: 0,
+            unhealthy_after: Some(failures.clamp(1, MAX_UNHEALTHY_AFTER)),
+        })
+    }
+}
+
+impl Task {
+    /// Returns the image that its tag stood for, once an agent has told it.
+    pub fn resolved_image(&self) -> Option<&ResolvedImage> {
+        self.container.as_ref()?.resolved.as_deref()
+    }
+
+    /// Returns whether its changes to the image outlive each task.
+    pub fn keeps_files(&self) -> bool {
+        self.resolved_image().is_some_and(|it| it.keeps_files)
+    }
+
+    /// Returns whether a path of the image is at or below a mount, or a mount is made of it.
+    fn has_mount_for(&self, path: &str) -> bool {
+        let files = self.files.iter().map(|it| &it.path);
+        let volumes = self.volumes.iter().map(|it| &it.path);
+        let mut mounts = volumes.chain(files).chain(self.image_settings.tmpfs.keys());
+        mounts.any(|it| Path::new(path).starts_with(it))
+    }
+
+    fn add_volume_at(&mut self, path: &str) {
+        let (folder, megabytes) = (Volume::folder_for(path), UNSIZED_MEGABYTES);
+        self.disks
+            .insert(folder.clone(), DiskChoice::without_size());
+        let volume = |path: &str, source| Volume {
+            path: path.to_owned(),
+            read_only: false,
+            source,
+        };
+        self.volumes
+            .push(volume(&folder, VolumeSource::Persistent { megabytes }));
+        self.volumes.push(volume(path, VolumeSource::Host(folder)));
+    }
+}
+
+impl Spec {
+    /// Returns whether a deployment asks an agent for its image. Docker's images and Marathon's rules leave that to each start.
+    pub(crate) fn can_resolve_image(&self) -> bool {
+        self.is_deployed()
+            && self.task.image_like_docker().is_some()
+            && self.task.engine() != Engine::Docker
+    }
+
+    /// Returns the definition without its resolved image, and without all that this has added.
+    pub fn as_written(&self) -> Cow<'_, Self> {
+        let Some(resolved) = self.task.resolved_image() else {
+            return Cow::Borrowed(self);
+        };
+        let mut spec = self.clone();
+        for path in &resolved.added_volumes {
+            let folder = Volume::folder_for(path);
+            (spec.task.volumes).retain(|it| it.path != *path && it.path != folder);
+            spec.task.disks.remove(&folder);
+        }
+        if let (Kind::Service(service), true) = (&mut spec.kind, resolved.has_added_check) {
+            service.health_checks.clear();
+        }
+        (spec.task.container.iter_mut()).for_each(|it| it.resolved = None);
+        Cow::Owned(spec)
+    }
+
+    /// Returns the definition with an image. A service also gets the image's check, and a volume for each `VOLUME` if it
+    /// `may_have_volumes`. An addition that would make the definition invalid is left out.
+    pub(crate) fn with_image(&self, image: &Image, may_have_volumes: bool) -> Self {
+        let mut spec = self.as_written().into_owned();
+        let mut resolved = ResolvedImage {
+            image: image.clone(),
+            keeps_files: spec.service().is_some_and(|it| it.keeps_files),
+            ..ResolvedImage::default()
+        };
+        let gets_volumes = may_have_volumes && spec.service().is_some();
+        for path in image
+            .volumes
+            .iter()
+            .filter(|_| gets_volumes)
+            .take(MAX_VOLUMES)
+        {
+            let path = format!("/{}", path.trim_matches('/'));
+            let is_plain = path.len() <= MAX_PATH_BYTES && !path.contains(char::is_control);
+            if is_plain
+                && !spec.task.has_mount_for(&path)
+                && spec.change_if_valid(|it| it.task.add_volume_at(&path))
+            {
+                resolved.added_volumes.push(path);
+            }
+        }
+        let unchecked = spec.service().filter(|it| it.health_checks.is_empty());
+        let both = unchecked.zip(image.health_check.as_ref());
+        if let Some(check) = both.and_then(|(service, it)| service.image_check.of(it)) {
+            resolved.has_added_check = spec.change_if_valid(|it| {
+                if let Kind::Service(service) = &mut it.kind {
+                    service.health_checks.push(check);
+                }
+            });
+        }
+        if let Some(container) = &mut spec.task.container {
+            container.resolved = Some(Box::new(resolved));
+        }
+        spec
+    }
+
+    fn change_if_valid(&mut self, change: impl FnOnce(&mut Self)) -> bool {
+        let mut changed = self.clone();
+        change(&mut changed);
+        let is_valid = changed.problems().is_empty();
+        if is_valid {
+            *self = changed;
+        }
+        is_valid
+    }
+}

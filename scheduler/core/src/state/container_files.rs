@@ -1,0 +1,83 @@
+//! The changes to their image that a service's containers keep on their agents, from one task to the next.
+
+use std::net::SocketAddr;
+
+use extensions::images::FilesId;
+use model::{AgentId, TaskId};
+use serde::{Deserialize, Serialize};
+
+use super::{Phase, Revision, Workload};
+use crate::spec::{Count, Service};
+use crate::{InstanceId, Version};
+
+/// The files of one container. The next task of the same definition on that agent gets them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ContainerFiles {
+    /// The ID of their agent.
+    pub agent: AgentId,
+    /// The address of its daemon.
+    pub address: Option<SocketAddr>,
+    /// The instance that has had them last.
+    pub instance: InstanceId,
+    /// Its task at that time.
+    pub task_id: TaskId,
+    /// The version of that task.
+    pub version: Version,
+}
+
+impl Workload {
+    fn uses(&self, files: &ContainerFiles) -> bool {
+        let instance = self.instances.get(&files.instance);
+        instance.is_some_and(|it| it.task_id == files.task_id && it.phase != Phase::Idle)
+    }
+
+    /// Returns whether files belong to a version. A restart and scaling change nothing about that.
+    fn suits(&self, files: &ContainerFiles, revision: &Revision) -> bool {
+        self.revisions.get(&files.version).is_some_and(|own| {
+            own.config == revision.config || revision.spec.has_same_instances(&own.spec)
+        })
+    }
+
+    /// Iterates over the files that a new task of a version could get.
+    pub(crate) fn vacant_files(
+        &self,
+        revision: &Revision,
+    ) -> impl Iterator<Item = (&FilesId, &ContainerFiles)> {
+        let all = self.container_files.iter();
+        all.filter(move |(_, it)| !self.uses(it) && self.suits(it, revision))
+    }
+
+    /// Returns whether a restart is replacing tasks whose files their successors need.
+    pub(crate) fn restarts_in_place(&self, target: &Revision) -> bool {
+        let is_outdated = |it: &ContainerFiles| {
+            (self.instances.get(&it.instance)).is_some_and(|it| it.config != target.config)
+        };
+        let mut all = self.container_files.values();
+        all.any(|it| self.uses(it) && is_outdated(it) && self.suits(it, target))
+    }
+
+    /// Returns the files that no task will get again: those of replaced versions, and those beyond the number of instances.
+    pub(crate) fn surplus_files(&self) -> Vec<FilesId> {
+        let (used, mut vacant): (Vec<_>, Vec<_>) = self
+            .container_files
+            .iter()
+            .partition(|(_, it)| self.uses(it));
+        let stable = self.stable.and_then(|it| self.revisions.get(&it));
+        let wanted = [&self.current, self.serving()].into_iter().chain(stable);
+        let mut surplus = Vec::new();
+        for revision in wanted.filter(|_| !self.is_removed) {
+            let count = match revision.spec.service().map(Service::count_when_started) {
+                Some(Count::Fixed(count)) => count as usize,
+                Some(Count::PerAgent) | None => usize::MAX,
+            };
+            let taken = used.iter().filter(|it| self.suits(it.1, revision)).count();
+            let own = vacant.extract_if(.., |it| self.suits(it.1, revision));
+            surplus.extend(own.skip(count.saturating_sub(taken)));
+        }
+        surplus
+            .into_iter()
+            .chain(vacant)
+            .map(|(id, _)| id.clone())
+            .collect()
+    }
+}
