@@ -25,6 +25,7 @@ const MAX_CHAIN: usize = 16;
 const MAX_FILES: usize = 200;
 
 const NAME_VARIABLE: &str = "COMPOSE_PROJECT_NAME";
+const ENV_FILES_VARIABLE: &str = "COMPOSE_ENV_FILES";
 
 /// The merged files of a project.
 pub(crate) struct Loaded {
@@ -58,9 +59,23 @@ pub(crate) fn load(
     } else {
         parent(first)
     };
-    let mut variables = loader.variables(&options.environment, &options.env_files, start)?;
+    let listed = options.environment.get(ENV_FILES_VARIABLE).into_iter();
+    let listed = listed
+        .flat_map(|it| it.split(','))
+        .filter(|it| !it.is_empty());
+    let env_files = match &options.env_files[..] {
+        [] => listed.map(PathBuf::from).collect(),
+        given => given.to_vec(),
+    };
+    let mut variables = loader.variables(&options.environment, &env_files, start)?;
     let paths = find::files(&options.paths, &variables, files, &mut loader.warnings)?;
     let folder = paths.first().map_or(start, |it| parent(it));
+    // COMPOSE_FILE has led to another folder, which may have a `.env`, too.
+    if env_files.is_empty()
+        && absolute(&options.current_dir, folder) != absolute(&options.current_dir, start)
+    {
+        variables = loader.variables(&variables, &[], folder)?;
+    }
     let documents = loader.parse_all(&paths, folder)?;
 
     let given = options
@@ -78,7 +93,8 @@ pub(crate) fn load(
 
     let mut root = loader.merged(documents, &variables, 0)?;
     remove_resets(&mut root);
-    let (folder, warnings) = (folder.to_owned(), loader.warnings);
+    let (folder, mut warnings) = (folder.to_owned(), loader.warnings);
+    warnings.extend(unused_settings(options, &variables, &root, files));
     Ok(Loaded {
         root,
         parent,
@@ -87,6 +103,34 @@ pub(crate) fn load(
         variables,
         warnings,
     })
+}
+
+/// Iterates over a warning for each of Compose's own variables that is set, and has no effect here.
+fn unused_settings(
+    options: &Options,
+    variables: &Variables,
+    root: &Node,
+    files: &dyn Files,
+) -> impl Iterator<Item = String> {
+    let is_used = move |name: &str| match name {
+        NAME_VARIABLE | "COMPOSE_PROFILES" => true,
+        "COMPOSE_FILE" => options.paths.iter().any(|it| find::is_folder(it, files)),
+        ENV_FILES_VARIABLE => options.environment.contains_key(name),
+        _ => root.place.inserted.iter().any(|it| it.0 == name),
+    };
+    let set = variables
+        .iter()
+        .filter(|(name, value)| name.starts_with("COMPOSE_") && !value.is_empty());
+    set.filter(move |it| !is_used(it.0))
+        .map(|(name, _)| match name.as_str() {
+            "COMPOSE_FILE" => {
+                format!("{name} has no effect beside a file's name. To use it, name the folder")
+            }
+            ENV_FILES_VARIABLE => {
+                format!("{name} has no effect in a file. Set it in the shell, or use --env-file")
+            }
+            _ => format!("{} is set, and has no effect", name.escape_debug()),
+        })
 }
 
 fn parent(path: &Path) -> &Path {
@@ -318,7 +362,25 @@ impl Loader<'_> {
         let folder = folder.as_deref().unwrap_or(parent(first));
         let variables = self.variables(outer, &env_files, folder)?;
         let documents = self.parse_all(&paths, folder)?;
-        self.merged(documents, &variables, depth + 1)
+        let mut root = self.merged(documents, &variables, depth + 1)?;
+        // A variable without a value takes that of its own project.
+        let services = services_mut(&mut root)
+            .into_iter()
+            .flat_map(BTreeMap::values_mut);
+        let environments =
+            services.filter_map(|it| it.map_mut()?.get_mut("environment")?.map_mut());
+        for (name, node) in environments
+            .flatten()
+            .filter(|it| matches!(it.1.value, Value::Null))
+        {
+            if let Some(value) = variables.get(name).filter(|_| !outer.contains_key(name)) {
+                self.report
+                    .spend(value.len())
+                    .map_err(|it| format!("{} {it}", node.place))?;
+                node.value = Value::Text(value.clone());
+            }
+        }
+        Ok(root)
     }
 
     /// Returns a service of the document `root`, merged into the one that it extends.

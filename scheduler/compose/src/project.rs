@@ -73,7 +73,9 @@ impl Project {
             own.iter().for_each(|it| _ = unknown.remove(it));
             let is_enabled = own.is_empty()
                 || profiles.contains("*")
-                || own.iter().any(|it| profiles.contains(it));
+                || own
+                    .iter()
+                    .any(|it| profiles.contains(it) || (it.is_empty() && profiles.is_empty()));
             context.check_keys("services", name, is_enabled);
             if !is_enabled {
                 disabled.insert(name.to_owned());

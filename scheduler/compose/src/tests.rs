@@ -4,6 +4,7 @@ mod bad_input;
 mod manual;
 mod meaning;
 mod mounts;
+mod variables;
 
 use std::collections::BTreeMap;
 use std::io;

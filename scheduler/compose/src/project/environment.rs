@@ -1,5 +1,8 @@
 //! Reads the variables of a service from `env_file` and `environment`.
 
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
 use super::Context;
 use crate::dotenv;
 use crate::interpolate::Variables;
@@ -18,7 +21,13 @@ pub(super) fn read(service: Field<'_>, context: &Context<'_>) -> Variables {
         }
     }
     let mut all = Variables::new();
-    for item in service.get("env_file").items() {
+    // A file that is named again keeps its first place, with the options of the last.
+    let (mut places, mut items) = (BTreeMap::new(), BTreeMap::new());
+    for (index, item) in service.get("env_file").items().enumerate() {
+        let place = path_of(item).map_or(index, |path| *places.entry(path).or_insert(index));
+        items.insert(place, item);
+    }
+    for item in items.into_values() {
         add_file(item, &own, &mut all, context);
     }
     // A name without a value also hides the value in a file.
@@ -27,6 +36,14 @@ pub(super) fn read(service: Field<'_>, context: &Context<'_>) -> Variables {
     }
     all.extend(own);
     all
+}
+
+fn path_of(item: Field<'_>) -> Option<PathBuf> {
+    if item.is_map() {
+        item.get("path").path()
+    } else {
+        item.path()
+    }
 }
 
 fn add_file(

@@ -22,6 +22,8 @@ pub(crate) struct Lifecycle {
     /// Whether an old instance ends before its successor starts.
     pub(crate) stops_first: bool,
     pub(crate) check: Option<At<HealthCheck>>,
+    /// The use of the image's `HEALTHCHECK`, if the file has a `healthcheck` without a command.
+    pub(crate) image_check: Option<At<ImageCheck>>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -62,6 +64,18 @@ pub(crate) struct HealthCheck {
 }
 
 #[derive(Debug)]
+pub(crate) enum ImageCheck {
+    Disabled,
+    /// The settings that replace the image's.
+    Adjusted {
+        interval: Option<Duration>,
+        timeout: Option<Duration>,
+        start_period: Option<Duration>,
+        retries: Option<u32>,
+    },
+}
+
+#[derive(Debug)]
 pub(crate) enum Test {
     Shell(String),
     Program(Vec<String>),
@@ -96,7 +110,9 @@ impl Lifecycle {
                     "replicated-job" => Some(Mode::Job),
                     _ => None,
                 });
+        let check = health_check(service.get("healthcheck"));
         Self {
+            image_check: image_check(service.get("healthcheck")).filter(|_| check.is_none()),
             dependencies,
             restart: restart_policy(deploy.get("restart_policy"))
                 .or(restart(service.get("restart"))),
@@ -105,7 +121,7 @@ impl Lifecycle {
                 Some(it.at(it.whole()?))
             }),
             stops_first: deploy.get("update_config").get("order").text() == Some("stop-first"),
-            check: health_check(service.get("healthcheck")),
+            check,
         }
     }
 }
@@ -155,27 +171,40 @@ fn health_check(field: Field<'_>) -> Option<At<HealthCheck>> {
     if !field.is_set() || field.get("disable").is_on() {
         return None;
     }
-    if !field.get("test").is_set() {
-        field.warn("has no effect without `test`, because the image's HEALTHCHECK is not run");
-    }
-    let time = |key| {
-        duration(field.get(key))
-            .map(|it| it.value)
-            .filter(|it| !it.is_zero())
-    };
-    Some(
-        field.at(HealthCheck {
-            interval: time("interval").unwrap_or(CHECK_TIME),
-            timeout: time("timeout").unwrap_or(CHECK_TIME),
-            start_period: time("start_period").unwrap_or_default(),
-            retries: field
-                .get("retries")
-                .whole()
-                .filter(|it| *it > 0)
-                .unwrap_or(CHECK_RETRIES),
-            test: test(field.get("test"))?,
-        }),
-    )
+    let time = |key| time(field, key);
+    Some(field.at(HealthCheck {
+        interval: time("interval").unwrap_or(CHECK_TIME),
+        timeout: time("timeout").unwrap_or(CHECK_TIME),
+        start_period: time("start_period").unwrap_or_default(),
+        retries: retries(field).unwrap_or(CHECK_RETRIES),
+        test: test(field.get("test"))?,
+    }))
+}
+
+fn image_check(field: Field<'_>) -> Option<At<ImageCheck>> {
+    let is_disabled = field.get("disable").is_on() || field.get("test").is_set();
+    field.is_set().then(|| {
+        field.at(match is_disabled {
+            true => ImageCheck::Disabled,
+            false => ImageCheck::Adjusted {
+                interval: time(field, "interval"),
+                timeout: time(field, "timeout"),
+                start_period: time(field, "start_period"),
+                retries: retries(field),
+            },
+        })
+    })
+}
+
+/// Reads a time of a check. Zero stands for the default.
+fn time(check: Field<'_>, key: &str) -> Option<Duration> {
+    duration(check.get(key))
+        .map(|it| it.value)
+        .filter(|it| !it.is_zero())
+}
+
+fn retries(check: Field<'_>) -> Option<u32> {
+    check.get("retries").whole().filter(|it| *it > 0)
 }
 
 fn test(field: Field<'_>) -> Option<Test> {

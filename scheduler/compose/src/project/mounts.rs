@@ -211,6 +211,9 @@ fn named(
             .and_then(|it| it.strip_prefix('_'));
         own.unwrap_or(name)
     });
+    if named.filled() == Some(name) && !volume.get("external").is_set() {
+        named.warn("names the volume only in this project: another one with this name gets a volume of its own");
+    }
     let is_taken = context
         .declaration("volumes", name)
         .is_some_and(|it| it.get("name").is_none());

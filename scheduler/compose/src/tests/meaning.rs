@@ -6,7 +6,8 @@ use super::{Case, assert_has};
 fn a_plain_service_gets_a_small_request_and_no_limit() {
     let case = Case::web("");
     let expected = json!({
-        "service": "team/shop/web", "image": "a", "private_network": true, "restart": "on-failure",
+        "service": "team/shop/web", "image": "a", "private_network": true, "restart": "never",
+        "keep_files": true, "rollout": {"revert": "unless-written"},
         "cpus": 0.05, "mem": 64, "limits": {"cpus": "unlimited", "mem": "unlimited"},
     });
     assert_eq!(case.definition("web"), expected);
@@ -92,7 +93,10 @@ fn dependencies_order_and_set_up_services_are_jobs() {
     let db = case.definition("db");
     let health = json!({"command": "ok", "interval": "300s", "timeout": "30s", "grace": "0s", "failures": 3, "kill": false});
     assert_eq!((&db["health"], &db["restart"]), (&health, &Value::Null));
-    assert_eq!(db["rollout"], json!({"timeout": "1320s"}));
+    assert_eq!(
+        db["rollout"],
+        json!({"timeout": "1320s", "revert": "unless-written"})
+    );
     assert_eq!(case.translation().definitions.len(), 5);
     assert_has(
         &case.warnings(),
@@ -206,5 +210,30 @@ fn all_variables_without_a_value_are_one_line() {
 #[test]
 fn stop_first_lets_no_instances_overlap() {
     let web = Case::web("deploy: {update_config: {order: stop-first}}").definition("web");
-    assert_eq!(web["rollout"], json!({"min_healthy": 0, "max_over": 0}));
+    assert_eq!(
+        web["rollout"],
+        json!({"min_healthy": 0, "max_over": 0, "revert": "unless-written"})
+    );
+}
+
+#[test]
+fn a_check_without_a_test_adjusts_that_of_the_image() {
+    let of = |keys| Case::web(keys).definition("web")["image_health"].clone();
+    assert_eq!(of("healthcheck: {retries: 9}"), json!({"failures": 9}));
+    assert_eq!(of("healthcheck: {disable: true}"), false);
+    assert_eq!(of("healthcheck: {test: [NONE]}"), false);
+}
+
+#[test]
+fn what_would_surprise_later_causes_a_warning() {
+    let case = Case::web("ports: ['80:80', '127.0.0.1:80:80']");
+    assert_has(&case.warnings(), "leaves the port open on all addresses");
+    let case =
+        Case::new("services: {web: {image: a, volumes: ['a:/a']}}\nvolumes: {a: {name: common}}");
+    assert_has(&case.warnings(), "names the volume only in this project");
+    let case = Case::web("").with(".env", "COMPOSE_PATH_SEPARATOR=,");
+    assert_has(
+        &case.warnings(),
+        "COMPOSE_PATH_SEPARATOR is set, and has no effect",
+    );
 }

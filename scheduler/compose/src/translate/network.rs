@@ -123,7 +123,16 @@ pub(super) fn add_ports(
                 place,
                 "is not supported with this address: remove it to publish the port on all addresses of all agents, or write 127.0.0.1",
             ),
-            Some(number) => published.entry((number, port.is_udp, port.target)).or_insert((place, true)).1 &= is_loopback,
+            Some(number) => {
+                let (first, is_closed) = published.entry((number, port.is_udp, port.target)).or_insert((place, is_loopback));
+                if *is_closed != is_loopback {
+                    report.warn(
+                        if is_loopback { place } else { first },
+                        "leaves the port open on all addresses, since another entry publishes it there. In an override file, write `ports: !override`",
+                    );
+                }
+                *is_closed &= is_loopback;
+            }
         }
     }
     let mut previous = None;

@@ -3,12 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::definition::Definition;
 use super::time;
 use crate::node::At;
-use crate::project::lifecycle::{Condition, HealthCheck, Lifecycle, Mode, Restart, Test};
+use crate::project::lifecycle::{
+    Condition, HealthCheck, ImageCheck, Lifecycle, Mode, Restart, Test,
+};
 use crate::project::{Project, Service};
 use crate::report::Report;
 
@@ -31,6 +33,8 @@ pub(super) struct Order<'a> {
     project: &'a Project,
     report: &'a Report,
     jobs: BTreeSet<&'a str>,
+    /// The services on which others depend.
+    awaited: BTreeSet<&'a str>,
 }
 
 impl<'a> Order<'a> {
@@ -77,6 +81,7 @@ impl<'a> Order<'a> {
             project,
             report,
             jobs,
+            awaited: awaited.iter().map(|it| it.0).collect(),
         }
     }
 
@@ -95,7 +100,7 @@ impl<'a> Order<'a> {
         if self.is_job(name) {
             self.add_job(service, definition);
         } else {
-            self.add_service(service, definition);
+            self.add_service(name, service, definition);
         }
     }
 
@@ -119,10 +124,19 @@ impl<'a> Order<'a> {
                 }
                 continue;
             };
-            if dependency.condition == Condition::Healthy && awaited.lifecycle.check.is_none() {
+            let is_unchecked = matches!(
+                awaited.lifecycle.image_check,
+                Some(At {
+                    value: ImageCheck::Disabled,
+                    ..
+                })
+            );
+            if dependency.condition == Condition::Healthy && is_unchecked {
                 self.report.warn(
                     place,
-                    &format!("can't wait for the health of {name}, because an image's HEALTHCHECK is not run. Add a `healthcheck` to {name}"),
+                    &format!(
+                        "can't wait for the health of {name}, whose `healthcheck` is disabled"
+                    ),
                 );
             }
             // Without the slash, the name would first be looked for inside the group.
@@ -171,7 +185,7 @@ impl<'a> Order<'a> {
         }
     }
 
-    fn add_service(&self, service: &Service, definition: &mut Definition) {
+    fn add_service(&self, name: &str, service: &Service, definition: &mut Definition) {
         let lifecycle = &service.lifecycle;
         let restart = lifecycle.restart.as_ref().map(|it| it.value);
         let restart_place = lifecycle
@@ -182,10 +196,20 @@ impl<'a> Order<'a> {
             definition.set("instances", &lifecycle.mode.place, "per-agent");
         } else {
             definition.copy("instances", lifecycle.replicas.as_ref());
-            if restart != Some(Restart::Always) {
-                definition.set("restart", restart_place, "on-failure");
+            // Nothing reaches a set-up script. Other services that lack the key are better restarted.
+            let may_be_script = service.ports.is_empty()
+                && lifecycle.check.is_none()
+                && !self.awaited.contains(name);
+            match restart {
+                Some(Restart::Always) => {}
+                None if may_be_script => definition.set("restart", restart_place, "never"),
+                _ => definition.set("restart", restart_place, "on-failure"),
             }
         }
+        if let Some(check) = &lifecycle.image_check {
+            definition.set("image_health", &check.place, image_health(&check.value));
+        }
+        definition.set("keep_files", &service.place, true);
         if matches!(
             restart,
             Some(Restart::Never | Restart::OnFailure(Some(1..)))
@@ -216,22 +240,38 @@ impl<'a> Order<'a> {
             .as_ref()
             .map(|it| add_check(it, definition))
             .filter(|it| *it > ROLLOUT_TIMEOUT);
-        if may_start_early || slow_check.is_some() || lifecycle.stops_first {
-            let none = lifecycle.stops_first.then_some(0);
-            let rollout = json!({
-                "max_failures": may_start_early.then_some(EARLY_FAILURES),
-                "timeout": slow_check.map(time),
-                "min_healthy": none,
-                "max_over": none,
-            });
-            definition.set("rollout", &service.place, rollout);
-        }
+        let none = lifecycle.stops_first.then_some(0);
+        let rollout = json!({
+            "max_failures": may_start_early.then_some(EARLY_FAILURES),
+            "timeout": slow_check.map(time),
+            "min_healthy": none,
+            "max_over": none,
+            "revert": "unless-written",
+        });
+        definition.set("rollout", &service.place, rollout);
     }
 }
 
 fn runs_once(lifecycle: &Lifecycle) -> bool {
     lifecycle.mode.value != Mode::Global
         && lifecycle.replicas.as_ref().is_none_or(|it| it.value == 1)
+}
+
+fn image_health(check: &ImageCheck) -> Value {
+    match *check {
+        ImageCheck::Disabled => json!(false),
+        ImageCheck::Adjusted {
+            interval,
+            timeout,
+            start_period,
+            retries,
+        } => json!({
+            "interval": interval.map(time),
+            "timeout": timeout.map(time),
+            "grace": start_period.map(time),
+            "failures": retries,
+        }),
+    }
 }
 
 /// Adds a health check, and returns the time after which it has judged a new instance.
