@@ -16,6 +16,7 @@ mod logins;
 mod logs;
 mod maintenance;
 mod members;
+mod one_off;
 mod operator;
 mod quota;
 mod reactivate;

@@ -6,12 +6,15 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 use std::time::Duration;
 
+use super::one_off;
 use crate::find::{TaskArguments, is_active};
+use crate::output::note;
 use crate::scheduler::by_name;
 use crate::terminal::{EndingSignals, Mode, SIGNAL_STATUS};
 use clap::Args;
 use client::agent_client::{AgentClient, Output};
 use client::cluster::Cluster;
+use extensions::Extension;
 use messages::v1::agent::{Call, ProcessIo, call, process_io};
 use messages::v1::tty_info::WindowSize;
 use messages::v1::{CommandInfo, ContainerId, ContainerInfo, Task, TtyInfo, container_info};
@@ -44,6 +47,13 @@ pub(crate) struct Exec {
     /// Gives the command no terminal, even if there is one.
     #[arg(short = 'T', long)]
     no_tty: bool,
+    /// Runs the command as this user of the image: a name or a number, optionally with `:` and a group.
+    #[arg(short, long)]
+    user: Option<String>,
+    /// Runs the command in a new container with the service's image, variables, network and named volumes, as
+    /// `docker compose run` does. It also starts on a full disk.
+    #[arg(long)]
+    new: bool,
 }
 
 /// Prints what a running task writes from now on.
@@ -56,7 +66,38 @@ pub(crate) struct Attach {
 impl Exec {
     /// Returns the exit status of the command.
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<u8, Box<dyn Error>> {
-        let (agent, parent) = find(&self.task, cluster).await?;
+        let name = &self.task.task;
+        if !self.new {
+            match find(&self.task, cluster).await {
+                Err(_) if one_off::is_locked_out(cluster, name).await => {
+                    note(&format!(
+                        "{name} can't run, since its disk is full. Starting a new container with its volumes"
+                    ));
+                }
+                found => return self.run_in(found?).await,
+            }
+        }
+        one_off::with_task(cluster, name, async |task| {
+            self.run_in(find(task, cluster).await?).await
+        })
+        .await
+    }
+
+    async fn run_in(
+        &self,
+        Target {
+            agent,
+            release,
+            container: parent,
+        }: Target,
+    ) -> Result<u8, Box<dyn Error>> {
+        if self.user.is_some() && !Extension::SessionUsers.is_in(&release) {
+            let since = Extension::SessionUsers.since();
+            return Err(format!(
+                "--user needs an agent of Mesos {since} or later, and the task's has {release}"
+            )
+            .into());
+        }
         let container = ContainerId {
             value: Node::offline(World::Real).uuid().to_string(),
             parent: Some(Box::new(parent)),
@@ -84,14 +125,18 @@ impl Exec {
         if words.is_empty() {
             words.push("/bin/sh".to_owned());
         }
+        let mut command = CommandInfo {
+            shell: Some(false),
+            value: words.first().cloned(),
+            arguments: words,
+            ..CommandInfo::default()
+        };
+        if let Some(user) = &self.user {
+            extensions::session::set_user(&mut command, user);
+        }
         let launch = call::LaunchNestedContainerSession {
             container_id: container.clone(),
-            command: Some(CommandInfo {
-                shell: Some(false),
-                value: words.first().cloned(),
-                arguments: words,
-                ..CommandInfo::default()
-            }),
+            command: Some(command),
             container: terminal.as_ref().map(|_| ContainerInfo {
                 r#type: container_info::Type::Mesos.into(),
                 tty_info: Some(window()),
@@ -118,7 +163,11 @@ impl Exec {
 
 impl Attach {
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
-        let (agent, container_id) = find(&self.task, cluster).await?;
+        let Target {
+            agent,
+            container: container_id,
+            ..
+        } = find(&self.task, cluster).await?;
         let attach = Call {
             r#type: Some(call::Type::AttachContainerOutput.into()),
             attach_container_output: Some(call::AttachContainerOutput { container_id }),
@@ -128,11 +177,15 @@ impl Attach {
     }
 }
 
-/// Finds the agent and the container of a running task.
-async fn find(
-    task: &TaskArguments,
-    cluster: &Cluster,
-) -> Result<(AgentClient, ContainerId), Box<dyn Error>> {
+/// The place of a running task.
+struct Target {
+    agent: AgentClient,
+    /// The agent's release.
+    release: String,
+    container: ContainerId,
+}
+
+async fn find(task: &TaskArguments, cluster: &Cluster) -> Result<Target, Box<dyn Error>> {
     let task = by_name::one_task(cluster, task).await?;
     if !is_active(&task) {
         return Err(format!("task '{}' has ended", task_names::shown(&task)).into());
@@ -143,8 +196,11 @@ async fn find(
     let address = agent.and_then(|agent| agent.pid.as_ref()?.split('@').nth(1));
     let address = address.ok_or("the task's agent is not registered")?;
     let container = container(&task).ok_or("the task does not run yet")?;
-    let agent = AgentClient::new(address, cluster.authorization.clone())?;
-    Ok((agent, container))
+    Ok(Target {
+        agent: AgentClient::new(address, cluster.authorization.clone())?,
+        release: agent.map(|it| it.version.clone()).unwrap_or_default(),
+        container,
+    })
 }
 
 fn container(task: &Task) -> Option<ContainerId> {

@@ -37,7 +37,7 @@ pub(super) const PROGRAMS: [(&str, &str); 4] = [
 const GROUPS: [(&str, &str); 10] = [
     (
         "Run services and jobs",
-        "deploy scale restart promote rollback trigger remove secret",
+        "deploy scale stop start restart promote rollback trigger remove secret",
     ),
     ("See what runs", "status ps top logs addresses show history"),
     (
@@ -102,7 +102,9 @@ schema
 secret set shop/password
 show shop/web
 state export /var/lib/mesos/scheduler --output=state.json
+start shop
 status shop/web
+stop shop
 teardown spark
 top --sort=cpu
 trace

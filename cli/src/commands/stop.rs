@@ -92,7 +92,7 @@ impl Kill {
         {
             let service = quote(&name.workload);
             note(&format!(
-                "Its scheduler replaces it. `mesos scale {service} 0` stops the service."
+                "Its scheduler replaces it. `mesos stop {service}` stops the service."
             ));
         }
         Ok(())

@@ -56,6 +56,7 @@ pub(crate) fn details(status: &Status) -> String {
     let earlier = Vec::from_iter(status.versions.iter().skip(1).take(MAX_HISTORY).cloned());
     let facts = [
         ("runs", Some(status.command.trim().replace('\n', "; "))),
+        ("image", status.image_digest.clone()),
         ("published", status.published_text()),
         ("when", status.trigger.clone()),
         ("next run", status.next_run.clone()),

@@ -1,6 +1,5 @@
 //! Stops the services of a group for a copy of its volumes, and starts them again.
 
-use std::collections::BTreeSet;
 use std::error::Error;
 use std::time::Duration;
 
@@ -10,6 +9,7 @@ use scheduler_formats::status::{DeploymentStatus, Receipt, Status};
 use tokio::time::{sleep, timeout};
 
 use crate::commands::operator::POLL_INTERVAL;
+use crate::commands::workloads::stop_and_start::in_order_of_start;
 use crate::output::hints::{program, quote};
 use crate::output::{note, some_of};
 use crate::scheduler::Scheduler;
@@ -42,18 +42,10 @@ impl<'a> Pause<'a> {
             };
             return Err(format!("{problem}. Nothing has changed."));
         }
-        let mut open: Vec<_> = members.iter().filter(|it| !it.is_volume).collect();
-        let mut steps = Vec::new();
-        while !open.is_empty() {
-            let names: BTreeSet<_> = open.iter().map(|it| it.name.clone()).collect();
-            let is_free = |it: &&Status| !it.after.iter().any(|it| names.contains(it));
-            // Services that use each other go together.
-            let has_free = open.iter().any(is_free);
-            let step = open
-                .extract_if(.., |it| !has_free || is_free(it))
-                .filter_map(running);
-            steps.push(step.collect::<Vec<_>>());
-        }
+        let steps = in_order_of_start(members).into_iter();
+        let mut steps: Vec<Vec<_>> = steps
+            .map(|it| it.into_iter().filter_map(running).collect())
+            .collect();
         steps.retain(|it| !it.is_empty());
         Ok(Self { scheduler, steps })
     }

@@ -104,7 +104,7 @@ pub(crate) struct Trigger {
 }
 
 /// Makes a change that replaces any deployment in its way, and follows it.
-async fn change(
+pub(super) async fn change(
     scheduler: &Scheduler<'_>,
     verb: &str,
     name: &Name,
@@ -192,10 +192,7 @@ impl Remove {
             if is_shared {
                 message += " Removing its services and jobs one by one keeps the data.";
             } else if !status.is_job {
-                message += &format!(
-                    " `mesos scale {} 0` stops it and keeps the data.",
-                    quote(name)
-                );
+                message += &format!(" `mesos stop {}` stops it and keeps the data.", quote(name));
             }
             return Err(message.into());
         }

@@ -160,7 +160,9 @@ impl<'a> Group<'a> {
         members.retain(|it| in_group(&it.name).is_some() && !it.is_volume);
         *services = members.iter().map(|it| it.name.clone()).collect();
         self.orphans = services.difference(&own).cloned().collect();
-        let stopped = members.iter().filter(|it| it.is_stopped);
+        let stopped = members
+            .iter()
+            .filter(|it| it.is_stopped && !it.remembers_count);
         self.stopped = stopped.map(|it| it.name.clone()).collect();
         let dropped = members
             .iter()

@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use super::compose::{ComposeArguments, Group, hide_variables};
 use super::disk::Disk;
+use super::left_files;
 use super::rollout::Watch;
 use super::sources::{SourceArguments, Sources, refuse};
 use crate::output::status::headline;
@@ -24,6 +25,12 @@ pub(crate) struct Deploy {
     /// Shows what would change, and changes nothing.
     #[arg(long)]
     dry_run: bool,
+    /// Looks for newer images under the same tags.
+    #[arg(long)]
+    pull: bool,
+    /// Also removes the files in volumes that mounted folders no longer have, and replaces those that a program has changed.
+    #[arg(long)]
+    replace_files: bool,
     #[command(flatten)]
     watch: Watch,
     #[command(flatten)]
@@ -36,7 +43,7 @@ impl Deploy {
         if self.sources.are_compose(&disk).map_err(|it| refuse([it]))? {
             return self.run_compose(cluster, &disk).await;
         }
-        let sources = self.sources.read(&disk).map_err(refuse)?;
+        let sources = self.with_flags(self.sources.read(&disk).map_err(refuse)?);
         if self.compose.are_given() {
             return Err("--project-name, --profile, --env-file and --print need a Compose file, with a service below `services`: name one, or a folder with a compose.yaml".into());
         }
@@ -46,7 +53,9 @@ impl Deploy {
         if !self.dry_run {
             send_uploads(scheduler, &sources, &found).await?;
         }
-        let receipt = submit(scheduler, &sources, &sources.definitions, self.dry_run).await?;
+        let receipt = self
+            .submit(scheduler, &sources, &sources.definitions, self.dry_run)
+            .await?;
         self.follow(scheduler, &sources, &found, receipt).await
     }
 
@@ -60,16 +69,17 @@ impl Deploy {
             return group.print(cluster).await;
         }
         let scheduler = &group.look_up(cluster).await?;
-        let (sources, secrets) = (group.sources()?, &group.secrets);
+        let (sources, secrets) = (self.with_flags(group.sources()?), &group.secrets);
         let found = sources.check()?;
         // A dry run comes first, so that a project that is refused leaves no secret and no upload.
-        let trial = submit(
-            scheduler,
-            &sources,
-            &secrets.without_new(&sources.definitions),
-            true,
-        )
-        .await?;
+        let trial = self
+            .submit(
+                scheduler,
+                &sources,
+                &secrets.without_new(&sources.definitions),
+                true,
+            )
+            .await?;
         if self.dry_run {
             return self
                 .follow(scheduler, &sources, &found, hide_variables(trial))
@@ -77,11 +87,53 @@ impl Deploy {
         }
         send_uploads(scheduler, &sources, &found).await?;
         secrets.store(scheduler).await?;
-        let receipt = submit(scheduler, &sources, &sources.definitions, false).await?;
+        let receipt = self
+            .submit(scheduler, &sources, &sources.definitions, false)
+            .await?;
         self.follow(scheduler, &sources, &found, hide_variables(receipt))
             .await?;
         secrets.prune(scheduler).await;
         Ok(())
+    }
+
+    fn with_flags(&self, mut sources: Sources) -> Sources {
+        if self.replace_files {
+            left_files::replace_all(&mut sources.definitions);
+        }
+        sources
+    }
+
+    /// Posts definitions. A refusal names their places in `sources`.
+    async fn submit(
+        &self,
+        scheduler: &Scheduler<'_>,
+        sources: &Sources,
+        definitions: &Value,
+        is_dry_run: bool,
+    ) -> Result<Receipt, Box<dyn Error>> {
+        let path = format!(
+            "workloads?force=true&dryRun={is_dry_run}&pull={}",
+            self.pull
+        );
+        match scheduler
+            .call(Method::POST, &path, definitions.to_string().into())
+            .await
+        {
+            Err(SchedulerError::Refused { body, .. }) if !body.details.is_empty() => {
+                let details = body.details.iter();
+                let mistakes = details.map(|it| sources.describe(&it.path, &it.errors.join("; ")));
+                Err(refuse(mistakes).into())
+            }
+            Err(
+                error @ SchedulerError::Refused {
+                    status: 400..500, ..
+                },
+            ) => match sources.describe_refusal(&error.to_string()) {
+                Some(mistake) => Err(refuse([mistake]).into()),
+                None => Err(error.into()),
+            },
+            result => Ok(result?),
+        }
     }
 
     /// Prints the accepted changes, and follows their deployment.
@@ -102,7 +154,12 @@ impl Deploy {
         if self.dry_run {
             return print_text("That was a dry run: nothing was changed.\n");
         }
-        self.watch.follow(scheduler, receipt.deployment).await?;
+        let has_waited = receipt.deployment.is_some() && !self.watch.no_wait;
+        let followed = self.watch.follow(scheduler, receipt.deployment).await;
+        if has_waited {
+            left_files::print(scheduler.cluster, found).await;
+        }
+        followed?;
         self.conclude(scheduler, found).await
     }
 
@@ -144,33 +201,4 @@ async fn send_uploads(
 ) -> Result<(), String> {
     let sent = sources.archives.send(scheduler, found).await;
     sent.map_err(|error| refuse([error.to_string()]))
-}
-
-/// Posts definitions. A refusal names their places in `sources`.
-async fn submit(
-    scheduler: &Scheduler<'_>,
-    sources: &Sources,
-    definitions: &Value,
-    is_dry_run: bool,
-) -> Result<Receipt, Box<dyn Error>> {
-    let path = format!("workloads?force=true&dryRun={is_dry_run}");
-    match scheduler
-        .call(Method::POST, &path, definitions.to_string().into())
-        .await
-    {
-        Err(SchedulerError::Refused { body, .. }) if !body.details.is_empty() => {
-            let details = body.details.iter();
-            let mistakes = details.map(|it| sources.describe(&it.path, &it.errors.join("; ")));
-            Err(refuse(mistakes).into())
-        }
-        Err(
-            error @ SchedulerError::Refused {
-                status: 400..500, ..
-            },
-        ) => match sources.describe_refusal(&error.to_string()) {
-            Some(mistake) => Err(refuse([mistake]).into()),
-            None => Err(error.into()),
-        },
-        result => Ok(result?),
-    }
 }

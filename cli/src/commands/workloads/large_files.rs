@@ -25,7 +25,12 @@ struct Extent {
 
 /// Returns whether an item is uploaded whatever its size is.
 fn asks_for_upload(item: &Value) -> bool {
-    source(item).is_some() && (is_on(item, "upload") || is_on(item, "keep"))
+    source(item).is_some() && (is_on(item, "upload") || is_kept(item))
+}
+
+/// Returns whether an item goes into a volume.
+pub(super) fn is_kept(item: &Value) -> bool {
+    is_on(item, "keep") || item.get("keep").is_some_and(|it| it == "replace")
 }
 
 /// Returns whether a key of an item is `true`, in any spelling that the scheduler reads as that.
@@ -112,7 +117,7 @@ impl Archives {
                 Archive::pack_one(path, Modes::Fixed(mode))
             }
             // Programs refuse a key that others may read, or need a folder that all may write to.
-            None if is_on(item, "keep") => Archive::pack_as_it_is(path),
+            None if is_kept(item) => Archive::pack_as_it_is(path),
             None => Archive::pack_one(path, Modes::Plain),
         };
         let archive = archive.map_err(|it| it.to_string())?;

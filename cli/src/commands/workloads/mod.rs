@@ -7,6 +7,7 @@ mod deploy;
 mod disk;
 mod env_file;
 mod large_files;
+mod left_files;
 mod local_files;
 mod rebalance;
 mod rollout;
@@ -15,6 +16,7 @@ mod sources;
 mod state;
 mod state_uploads;
 mod status;
+pub(super) mod stop_and_start;
 mod subject;
 mod versions;
 
@@ -40,6 +42,10 @@ pub(super) enum Command {
     Addresses(addresses::Addresses),
     /// Sets the number of instances of a service.
     Scale(change::Scale),
+    /// Stops a service or a group, dependants first. Data and numbers of instances stay.
+    Stop(stop_and_start::Arguments),
+    /// Starts what `mesos stop` has stopped.
+    Start(stop_and_start::Arguments),
     /// Replaces the instances of a service or a group by new ones.
     Restart(change::Restart),
     /// Moves instances until services are evenly spread again.
@@ -69,6 +75,7 @@ impl Command {
             Self::History(command) => (&command.name, false),
             Self::Addresses(command) => (&command.subject.name, false),
             Self::Scale(command) => (&command.name, true),
+            Self::Stop(command) | Self::Start(command) => (&command.name, true),
             Self::Restart(command) => (&command.subject.name, true),
             Self::Promote(command) => (&command.name, true),
             Self::Rollback(command) => (&command.name, true),
@@ -94,6 +101,8 @@ impl Command {
             Self::Promote(command) => command.run(scheduler).await,
             Self::Addresses(command) => command.run(scheduler).await,
             Self::Scale(command) => command.run(scheduler).await,
+            Self::Stop(command) => command.stop(scheduler).await,
+            Self::Start(command) => command.start(scheduler).await,
             Self::Restart(command) => command.run(scheduler).await,
             Self::Rollback(command) => command.run(scheduler).await,
             Self::Remove(command) => command.run(scheduler).await,

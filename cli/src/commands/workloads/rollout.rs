@@ -151,9 +151,10 @@ async fn conclude(
     let Some(revert) = reverted_by else {
         let name = unfinished_service(scheduler, id).await;
         let way_back = way_back(scheduler, &name).await;
-        return Err(format!(
-            "It was not reverted: deploy a fix, or use `mesos remove {name}`.{way_back}"
-        )
+        return Err(match way_back.is_empty() {
+            true => format!("It was not reverted: deploy a fix, or use `mesos remove {name}`."),
+            false => format!("It was not reverted: wait for it, or deploy a fix.{way_back}"),
+        }
         .into());
     };
     let mut outcome = wait(scheduler, &revert, warnings).await?;
