@@ -25,6 +25,7 @@ use crate::observer::Observer;
 use crate::operator::Orders;
 use crate::plan::{AgentPlan, FrameworkPlan, MasterPlan, Speech};
 use crate::scheduler::Site;
+use crate::scheduler::images;
 use crate::seams::{Seams, Tap};
 use crate::storage::Storage;
 use crate::timing::Timing;
@@ -187,7 +188,8 @@ pub async fn run_agent(
     let executors = Node::offline(scene.world(&host));
     let (launches, mut launched) = mpsc::unbounded_channel();
     let containerizer =
-        executor::containerizer(executors.clone(), scene.observer.clone(), launches);
+        executor::containerizer(executors.clone(), scene.observer.clone(), launches)
+            .with_images(Arc::new(images::Store::new(scene.observer.clone())));
     let machine = AgentMachine {
         number,
         boot_id: plan.has_boot_id.then(|| scene.lives.begin().to_string()),
@@ -243,7 +245,7 @@ impl AgentMachine {
         options.core.command_executor = Ok(PathBuf::from("/sim/mesos-executor"));
         options.core.boot_id.clone_from(&self.boot_id);
         let site = scene.site.as_ref().filter(|it| it.plan.has_networks());
-        if site.is_some() {
+        if site.is_some() || scene.site.iter().any(|it| it.plan.has_images) {
             options.core.missing_abilities.clear();
         }
         let ports = agent::Ports {

@@ -24,6 +24,30 @@ const KNOWN_FAILURES: &[KnownFailure] = &[
         rule: "preemption",
         cause: "three batches of long commands below one quota need more than five minutes",
     },
+    KnownFailure {
+        test: "scheduler::project::one",
+        seed: 850_223,
+        rule: "waits",
+        cause: "a new service with one volume on a lost machine is refused with the advice to move it, which can't work",
+    },
+    KnownFailure {
+        test: "scheduler::project::one",
+        seed: 850_294,
+        rule: "moves",
+        cause: "after a restore, the copy of an interrupted move looks like one of release 1.13, and a user may adopt it",
+    },
+    KnownFailure {
+        test: "scheduler::project::one",
+        seed: 850_055,
+        rule: "restores",
+        cause: "adopting a copy stops the tasks on the volume's other copy, and the advice doesn't say so",
+    },
+    KnownFailure {
+        test: "scheduler::project::one",
+        seed: 850_849,
+        rule: "doubt",
+        cause: "as in seed 850055",
+    },
 ];
 
 /// Returns whether the list has a seed of the family of `test` with this violation.

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use extensions::image_settings::{self, ImageSettings};
+use extensions::images::FilesId;
 use group_network::{GroupName, List};
 use messages::v1::{Resource, TaskInfo};
 use model::Resources;
@@ -125,6 +127,16 @@ pub enum Change {
     Destroy(String),
 }
 
+impl Change {
+    /// Returns the program that it defines.
+    pub const fn program(&self) -> Option<Program> {
+        match self {
+            Self::Define(settings, _) => Some(settings.program),
+            _ => None,
+        }
+    }
+}
+
 /// The launch of an instance.
 #[derive(Debug, Clone)]
 pub struct Launch {
@@ -144,6 +156,10 @@ pub struct Launch {
     /// Whether its CPUs and memory are reserved.
     pub is_reserved: bool,
     pub run: Option<Run>,
+    /// The name of its image.
+    pub image: Option<String>,
+    /// The ID under which its changes to that image outlive it.
+    pub files: Option<FilesId>,
 }
 
 /// A run of a job.
@@ -203,6 +219,11 @@ pub fn program(task: &TaskInfo) -> Option<Program> {
     Program::find(task.command.as_ref()?.value())
 }
 
+fn image(task: &TaskInfo) -> Option<String> {
+    let image = task.container.as_ref()?.mesos.as_ref()?.image.as_ref()?;
+    Some(image.docker.as_ref()?.name.clone())
+}
+
 /// Returns the ID of the volume that a resource is.
 pub fn volume_id(resource: &Resource) -> Option<String> {
     Some(resource.disk.as_ref()?.persistence.as_ref()?.id.clone())
@@ -252,6 +273,9 @@ impl Launch {
                 .collect(),
             is_reserved: needs.all(|it| !it.is_unreserved()),
             run: run(),
+            image: image(task),
+            files: image_settings::label(task.labels.as_ref())
+                .and_then(|it| ImageSettings::parse(it).ok()?.lasting),
         })
     }
 }

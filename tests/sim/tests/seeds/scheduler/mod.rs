@@ -9,6 +9,7 @@ mod executor;
 mod facts;
 mod group_volumes;
 mod host;
+pub mod images;
 mod moving;
 mod networks;
 mod operator;

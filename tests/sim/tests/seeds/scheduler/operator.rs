@@ -86,12 +86,20 @@ fn awaits_promotion(status: &Value) -> bool {
     (status["advice"].as_str()).is_some_and(|it| it.contains("`mesos promote "))
 }
 
+/// Returns whether an advice names an agent. A master that has never seen the agent knows only its ID.
+fn names_agent(advice: &str, agent: usize, truth: &Truth) -> bool {
+    let ids = truth.agent_ids.iter().filter(|it| *it.1 == agent);
+    let mut names = ids.map(|it| it.0.to_string()).chain([faults::agent(agent)]);
+    names.any(|it| advice.contains(&format!("agent on {it} ")))
+}
+
 fn names_dead_agent(advice: &str, truth: &Truth) -> bool {
     truth.plan.lasting == Some(Lasting::DeadZone)
-        && truth.agents.iter().enumerate().any(|(number, it)| {
-            it.usable_since.is_none()
-                && advice.contains(&format!("agent on {} ", faults::agent(number)))
-        })
+        && truth
+            .agents
+            .iter()
+            .enumerate()
+            .any(|(number, it)| it.usable_since.is_none() && names_agent(advice, number, truth))
 }
 
 /// Returns whether the operator knows that a service waits in vain for the agent that its advice names.
@@ -100,7 +108,7 @@ fn may_abandon(workload: usize, advice: &str, truth: &Truth) -> bool {
     let is_replaced = truth.restored.is_some()
         && truth.agent_ids.iter().any(|(id, agent)| {
             truth.is_former(id)
-                && advice.contains(&format!("agent on {} ", faults::agent(*agent)))
+                && names_agent(advice, *agent, truth)
                 && truth.agents[*agent]
                     .usable_since
                     .is_some_and(|it| it < truth.horizon())
@@ -110,7 +118,10 @@ fn may_abandon(workload: usize, advice: &str, truth: &Truth) -> bool {
             truth.is_stranded(workload)
                 || (is_replaced && !truth.tasks_of(workload).any(Task::runs))
         }
-        _ => is_replaced || (truth.plan.remedy.is_some() && names_dead_agent(advice, truth)),
+        _ => {
+            let has_way_on = truth.plan.remedy.is_some() || truth.restored.is_some();
+            is_replaced || (has_way_on && names_dead_agent(advice, truth))
+        }
     }
 }
 
@@ -345,7 +356,17 @@ impl Operator {
             .iter()
             .map(|it| (it.program.workload, Change::Define(*it, awaited(it))));
         let definition = |it: &Settings| {
-            let own = plan.add_group_volumes(it.program, workload(it).definition(it));
+            let mut own = plan.add_group_volumes(it.program, workload(it).definition(it));
+            if plan.has_images {
+                // A wrong tag would fail the other services of its request, too, and leave no new service.
+                let runs = (self.scene.observer)
+                    .with_rules(|rules| rules.truth.tasks_of(it.program.workload).any(Task::runs));
+                let is_later = all.len() == 1 && runs && self.wanted[it.program.workload].is_some();
+                let is_mistyped = is_later
+                    && it.program.flaw == Flaw::Crashes
+                    && it.program.generation.is_multiple_of(2);
+                super::images::add_image(&mut own, it.program, is_mistyped);
+            }
             plan.add_keys_of_part(it.program.workload, own)
         };
         let mut deploy = request("POST", "/v1/workloads?force=true".to_owned());
@@ -557,15 +578,19 @@ impl Operator {
     /// before it reached a service, promotes canaries, and adopts volumes, and gives up agents that have a new ID.
     async fn repair(&mut self, workload: usize, status: &Value) -> Option<()> {
         let (plan, observer) = (self.site.plan.clone(), self.scene.observer.clone());
-        let (service, name) = (plan.workloads[workload].service()?, plan.name(workload));
+        let name = plan.name(workload);
         let advice = status["advice"].as_str().unwrap_or_default();
         self.adopt_volume(&name, advice).await;
+        // A tag that has moved since the export gives a new deployment another version than the running one.
+        if plan.has_images && advice.contains(&format!("`mesos state adopt {name}`")) {
+            self.adopt_all().await;
+        }
         if advice.contains(&format!("`mesos abandon {name}`"))
             && observer.with_rules(|it| may_abandon(workload, advice, &it.truth))
         {
             self.rescue(&name, advice).await?;
         }
-        let wanted = self.wanted[workload]?;
+        let (service, wanted) = (plan.workloads[workload].service()?, self.wanted[workload]?);
         if service.layout == Layout::Filler {
             if observer.mode() == Mode::Settling {
                 Box::pin(self.act(&Action::Remove(workload))).await;

@@ -63,6 +63,8 @@ pub struct Plan {
     pub application: Option<usize>,
     /// Whether the first workloads are in one group, and share its volumes.
     pub has_group_volumes: bool,
+    /// Whether the services in the short form have images.
+    pub has_images: bool,
 }
 
 /// Something that the operator does. Workloads and agents are identified by their numbers.
@@ -140,6 +142,7 @@ impl Plan {
             rivals: Vec::new(),
             application: None,
             has_group_volumes: false,
+            has_images: false,
             cluster,
         };
         plan.add_actions(rng);

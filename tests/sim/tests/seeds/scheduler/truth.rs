@@ -173,10 +173,7 @@ pub struct Agent {
 impl Wish {
     /// Returns the program that it defines.
     pub const fn program(&self) -> Option<Program> {
-        match &self.change {
-            Change::Define(settings, _) => Some(settings.program),
-            _ => None,
-        }
+        self.change.program()
     }
 }
 

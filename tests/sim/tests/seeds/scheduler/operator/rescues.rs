@@ -22,11 +22,16 @@ const ATTEMPTS: u32 = 10;
 impl Operator {
     /// Takes one of the two ways on that the advice about a lost machine names.
     pub(super) async fn rescue(&mut self, name: &str, advice: &str) -> Option<()> {
+        // After a restore, a service may wait for an agent on which no copy is known. No archive replaces that.
+        let has_lost_copy = self
+            .call("POST", format!("/v1/preview-abandon/{name}"))
+            .await?;
+        let has_lost_copy = has_lost_copy.as_array().is_some_and(|it| !it.is_empty());
         match (
             self.site.plan.remedy,
             advice.split_once("`mesos volumes import "),
         ) {
-            (Some(Remedy::Import), Some((_, rest))) => {
+            (Some(Remedy::Import), Some((_, rest))) if has_lost_copy => {
                 self.import(rest.split_once(" FILE`")?.0).await
             }
             _ => self.abandon(name).await,

@@ -10,6 +10,7 @@ mod data;
 mod doubt;
 mod excuses;
 mod gates;
+mod images;
 mod moves;
 mod names;
 mod newest;
@@ -24,6 +25,7 @@ mod room;
 mod spread;
 mod versions;
 mod waits;
+mod written;
 
 use std::any::Any;
 use std::sync::Arc;
@@ -94,6 +96,9 @@ pub const CEILINGS_WITH_GROUP_VOLUMES: [Ceiling; 5] = [
     ("places", 2.0),
 ];
 
+/// The same for the rules of services with images.
+pub const CEILINGS_WITH_IMAGES: [Ceiling; 2] = [("images", 2.0), ("written", 0.0)];
+
 /// The same for the rule of private networks.
 pub const CEILINGS_WITH_NETWORKS: [Ceiling; 1] = [("names", 5.0)];
 
@@ -162,6 +167,7 @@ pub struct Rules {
             + CEILINGS_WITH_RESUMING.len()
             + CEILINGS_WITH_MOVES.len()
             + CEILINGS_WITH_ORDER.len()
+            + CEILINGS_WITH_IMAGES.len()
             + CEILINGS_WITH_NETWORKS.len()],
     next_look: Duration,
 }
@@ -189,6 +195,8 @@ impl Rules {
                 Box::new(spread::Spread::default()),
                 Box::new(changes::Changes),
                 Box::new(versions::Versions::default()),
+                Box::new(images::Images::default()),
+                Box::new(written::Written::default()),
                 Box::new(gates::Gates::default()),
                 Box::new(order::Order::default()),
                 Box::new(waits::Waits),

@@ -1,0 +1,42 @@
+//! A service with `revert: unless-written` whose new version has started on a volume is not reverted by itself.
+
+use std::collections::BTreeMap;
+
+use super::Rule;
+use crate::events::Event;
+use crate::scheduler::facts::{Change, Fact};
+use crate::scheduler::truth::Truth;
+use crate::scheduler::workloads::Program;
+
+#[derive(Default)]
+pub struct Written {
+    /// The latest program of each service that has started on a volume.
+    writers: BTreeMap<usize, Program>,
+}
+
+impl Rule for Written {
+    fn name(&self) -> &'static str {
+        "written"
+    }
+
+    fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
+        let Event::Fact(Fact::Sent(launch)) = event else {
+            return None;
+        };
+        let (program, wishes) = (launch.program, &truth.wishes[launch.program.workload]);
+        launch.image.as_ref().and(launch.volumes().next())?;
+        let writer = self.writers.insert(program.workload, program)?;
+        let mut since = wishes.iter().skip_while(|it| it.program() != Some(writer));
+        let is_asked_for =
+            since.any(|it| it.change == Change::Rollback || it.program() == Some(program));
+        truth.count_judged("written");
+        (program.generation < writer.generation && !is_asked_for && truth.restored.is_none()).then(
+            || {
+                format!(
+                    "{} starts '{program}' on the data of '{writer}'",
+                    launch.task
+                )
+            },
+        )
+    }
+}
