@@ -49,6 +49,19 @@ impl Engine {
     /// Starts an engine on the network's first host.
     pub fn start(network: &Network) -> Self {
         let folder = tempfile::tempdir().unwrap();
+        let process = Self::start_daemon(network, &folder);
+        let engine = Self { process, folder };
+        engine.create_image();
+        engine
+    }
+
+    /// Stops it with its containers, as a shutdown does, and starts it again.
+    pub fn restart(&mut self, network: &Network) {
+        self.process.terminate();
+        self.process = Self::start_daemon(network, &self.folder);
+    }
+
+    fn start_daemon(network: &Network, folder: &TempDir) -> Process {
         let path = |name: &str| folder.path().join(name).display().to_string();
         let mut command = network.hosts[0].command_with_cgroups("dockerd");
         command.args([
@@ -59,9 +72,7 @@ impl Engine {
         ]);
         let process = Process::start(&mut command);
         process.wait_for_line("API listen on");
-        let engine = Self { process, folder };
-        engine.create_image();
-        engine
+        process
     }
 
     fn create_image(&self) {

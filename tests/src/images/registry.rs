@@ -10,6 +10,7 @@ use tempfile::TempDir;
 
 use super::{TestImage, digest, index};
 use crate::Part;
+use crate::hosts::Host;
 use crate::machines::Machine;
 use crate::process::Process;
 
@@ -59,6 +60,16 @@ impl Registry {
         Self::serve(
             machine.in_network(PROGRAM),
             machine.ip(),
+            &Access::default(),
+        )
+    }
+
+    /// Starts an open registry at a host's loopback address, where Docker accepts plain HTTP.
+    pub fn start_in(host: &Host) -> Self {
+        Part::Containers.require_file(PROGRAM);
+        Self::serve(
+            host.command(PROGRAM),
+            Ipv4Addr::LOCALHOST,
             &Access::default(),
         )
     }

@@ -1,6 +1,6 @@
 //! Clusters from `mesos init`, on machines as Debian leaves them.
 
-mod compose;
+pub(crate) mod compose;
 pub(crate) mod daily_work;
 mod example;
 mod guards;

@@ -5,7 +5,7 @@ use tests::machines::Machines;
 use super::project::{DEPLOY, Project};
 use super::{AGENT, Application, SERVER};
 
-pub(super) const BLOG: Application = Application {
+pub(crate) const BLOG: Application = Application {
     name: "blog",
     services: &["db", "wordpress"],
     write,

@@ -5,7 +5,7 @@ use tests::machines::Machines;
 use super::project::{DEPLOY, Project};
 use super::{AGENT, Application, SERVER};
 
-pub(super) const GALLERY: Application = Application {
+pub(crate) const GALLERY: Application = Application {
     name: "gallery",
     services: &["php", "web"],
     write,
@@ -51,6 +51,7 @@ fn second_day(project: &Project, _: &Machines) {
 
     let mistake = format!("sed -i s/listen/lisen/ nginx.conf; {DEPLOY}");
     project.assert_refused(&mistake, "unknown directive \"lisen\"");
+    // It only reads its volumes, so it is reverted.
     await_header(project, "second");
     project.run("sed -i s/lisen/listen/ nginx.conf");
 

@@ -11,6 +11,8 @@ use tests::machines::Machine;
 
 use crate::loopback::packages::repository;
 
+const FOLDER: &str = "tests/applications/images";
+
 pub(super) const ALL: [&str; 7] = [
     "mariadb",
     "nginx",
@@ -24,26 +26,39 @@ pub(super) const ALL: [&str; 7] = [
 /// Starts a registry with these images. Each has the tags 1 and 2, and its tag in the variable `VERSION`.
 pub(super) fn serve(machine: &Machine, names: &[&str]) -> Registry {
     let registry = Registry::start_on(machine);
-    let folder = repository().join("tests/applications/images");
     for name in names {
-        let mut tar = Command::new("tar");
-        tar.args(["-c", "--owner=0", "--group=0", "--mode=go=u-w", "."]);
-        let files = tar.current_dir(folder.join(name)).output().unwrap();
-        assert!(files.status.success(), "{files:?}");
-        let mut image = TestImage::empty()
-            .layer(programs("base"))
-            .layer(programs(name))
-            .layer(Layer::from_archive(files.stdout));
-        let config = fs::read(folder.join(format!("{name}.json"))).unwrap();
+        let (mut image, config) = (layers(name), config(name));
         for tag in 1..=2 {
-            let mut config: Value = serde_json::from_slice(&config).unwrap();
-            let variables = config["Env"].as_array_mut().unwrap();
-            variables.push(format!("VERSION={tag}").into());
-            image = image.config(config);
+            image = image.config(with_version(&config, &tag.to_string()));
             registry.push(&format!("{name}:{tag}"), &image);
         }
     }
     registry
+}
+
+/// Returns an image that lacks its settings.
+pub(crate) fn layers(name: &str) -> TestImage {
+    let folder = repository().join(FOLDER).join(name);
+    let mut tar = Command::new("tar");
+    tar.args(["-c", "--owner=0", "--group=0", "--mode=go=u-w", "."]);
+    let files = tar.current_dir(folder).output().unwrap();
+    assert!(files.status.success(), "{files:?}");
+    TestImage::empty()
+        .layer(programs("base"))
+        .layer(programs(name))
+        .layer(Layer::from_archive(files.stdout))
+}
+
+pub(crate) fn config(name: &str) -> Value {
+    let path = repository().join(FOLDER).join(format!("{name}.json"));
+    serde_json::from_slice(&fs::read(path).unwrap()).unwrap()
+}
+
+pub(crate) fn with_version(config: &Value, version: &str) -> Value {
+    let mut config = config.clone();
+    let variables = config["Env"].as_array_mut().unwrap();
+    variables.push(format!("VERSION={version}").into());
+    config
 }
 
 fn programs(name: &str) -> Layer {

@@ -1,10 +1,10 @@
 //! Three real applications run from the Compose files in `tests/applications`, which a team's member deploys.
 
-mod blog;
-mod gallery;
-mod images;
-mod orders;
-mod project;
+pub(crate) mod blog;
+pub(crate) mod gallery;
+pub(crate) mod images;
+pub(crate) mod orders;
+pub(crate) mod project;
 
 use std::thread;
 
@@ -14,20 +14,20 @@ use tests::machines::{Machine, Machines};
 use self::project::Project;
 use super::{await_agent, machines};
 
-const SERVER: u8 = 1;
-const AGENT: u8 = 2;
-const LAPTOP: u8 = 3;
+pub(crate) const SERVER: u8 = 1;
+pub(crate) const AGENT: u8 = 2;
+pub(crate) const LAPTOP: u8 = 3;
 
 /// An application, and the steps that differ between applications.
-struct Application {
+pub(crate) struct Application {
     /// The name of its folder, and so of its project.
     name: &'static str,
     /// The services that keep running, in alphabetical order.
-    services: &'static [&'static str],
+    pub(crate) services: &'static [&'static str],
     /// Stores data, as its users do.
-    write: fn(&Project),
+    pub(crate) write: fn(&Project),
     /// Waits until it works, and has that data.
-    check: fn(&Project),
+    pub(crate) check: fn(&Project),
     /// Changes and operates it.
     second_day: fn(&Project, &Machines),
 }
@@ -73,7 +73,7 @@ fn an_application_runs_on_mesos_local() {
 }
 
 /// Makes a cluster of two machines, whose team `acme` has a quota. Its member logs in on the laptop.
-fn set_up(machines: &Machines) -> Registry {
+pub(crate) fn set_up(machines: &Machines) -> Registry {
     let (server, agent, laptop) = (&machines[SERVER], &machines[AGENT], &machines[LAPTOP]);
     let registry = images::serve(laptop, &images::ALL);
     let url = registry.url();
@@ -98,12 +98,15 @@ fn set_up(machines: &Machines) -> Registry {
     registry
 }
 
-fn of_member<'a>(machines: &'a Machines, application: &Application) -> Project<'a> {
+pub(crate) fn of_member<'a>(machines: &'a Machines, application: &Application) -> Project<'a> {
     Project::new(&machines[LAPTOP], application.name, "acme/", "10.0.0.1")
 }
 
 /// Runs a step for all applications at once, since they mostly wait.
-fn for_each_application(machines: &Machines, step: impl Fn(&Application, &Project) + Sync) {
+pub(crate) fn for_each_application(
+    machines: &Machines,
+    step: impl Fn(&Application, &Project) + Sync,
+) {
     in_parallel(&APPLICATIONS, |it| step(it, &of_member(machines, it)));
 }
 
@@ -135,7 +138,7 @@ fn new_version(application: &Application, project: &Project) {
 }
 
 /// Waits until an application is back after an outage, without a command.
-fn await_recovery(application: &Application, project: &Project) {
+pub(crate) fn await_recovery(application: &Application, project: &Project) {
     (application.check)(project);
     for service in application.services {
         project.wait_until(&format!(

@@ -8,7 +8,7 @@ use tests::process::Process;
 use super::project::{DEPLOY, Project};
 use super::{AGENT, Application, LAPTOP, SERVER};
 
-pub(super) const ORDERS: Application = Application {
+pub(crate) const ORDERS: Application = Application {
     name: "orders",
     services: &["db", "receiver", "redis", "worker"],
     write,

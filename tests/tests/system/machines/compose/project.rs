@@ -7,12 +7,12 @@ use tests::machines::Machine;
 use crate::loopback::packages::run;
 use crate::machines::assert_refused;
 
-pub(super) const DEPLOY: &str = "mesos deploy *compose.y*ml";
-pub(super) const DEPLOY_SHORT_FORM: &str =
+pub(crate) const DEPLOY: &str = "mesos deploy *compose.y*ml";
+pub(crate) const DEPLOY_SHORT_FORM: &str =
     "mesos deploy --print *compose.y*ml > short.yaml; mesos deploy short.yaml";
 
 /// A project. Its commands run in its folder, with its group in `$GROUP` and the host of published ports in `$HOST`.
-pub(super) struct Project<'a> {
+pub(crate) struct Project<'a> {
     computer: &'a Machine,
     name: &'static str,
     prelude: String,
@@ -36,33 +36,33 @@ impl<'a> Project<'a> {
     }
 
     /// Puts the project's files on the computer.
-    pub(super) fn copy_files(&self) {
+    pub(crate) fn copy_files(&self) {
         let copy = format!("cp -r tests/applications/{{{},*.py}} $folder", self.name);
         run(&copy, &self.computer.path("/root"));
     }
 
     #[track_caller]
-    pub(super) fn run(&self, command: &str) -> String {
+    pub(crate) fn run(&self, command: &str) -> String {
         let printed = self.computer.run(&format!("{}{command}", self.prelude));
         println!("{}$ {command}\n{printed}", self.name);
         printed
     }
 
     #[track_caller]
-    pub(super) fn wait_until(&self, command: &str) -> String {
+    pub(crate) fn wait_until(&self, command: &str) -> String {
         let command = format!("{}{command}", self.prelude);
         self.computer.wait_until(&command)
     }
 
     #[track_caller]
-    pub(super) fn assert_refused(&self, command: &str, reason: &str) {
+    pub(crate) fn assert_refused(&self, command: &str, reason: &str) {
         let command = format!("{}{command}", self.prelude);
         assert_refused(self.computer, &command, reason);
     }
 
     /// Runs a command in a service's container, and returns its output.
     #[track_caller]
-    pub(super) fn exec(&self, service: &str, command: &str) -> String {
+    pub(crate) fn exec(&self, service: &str, command: &str) -> String {
         self.run(&format!(
             "mesos exec $GROUP/{service} -- {command} 2> errors || {{ cat errors; false; }}"
         ))
@@ -70,7 +70,7 @@ impl<'a> Project<'a> {
 
     /// Runs a command, and returns the services that have a new instance afterwards. No other one may have stopped.
     #[track_caller]
-    pub(super) fn restarted_by(&self, command: &str) -> Vec<String> {
+    pub(crate) fn restarted_by(&self, command: &str) -> Vec<String> {
         let before = self.instances();
         self.run(command);
         let mut after = self.instances();
@@ -94,7 +94,7 @@ impl<'a> Project<'a> {
     }
 
     /// Returns the number of the machine that runs a service.
-    pub(super) fn machine_of(&self, service: &str) -> u8 {
+    pub(crate) fn machine_of(&self, service: &str) -> u8 {
         let instances = self.instances();
         let (_, number) = instances[service].host.split_once("10.0.0.").unwrap();
         number.trim_end_matches(')').parse().unwrap()

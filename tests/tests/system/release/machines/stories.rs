@@ -1,0 +1,361 @@
+//! One table of stories runs on `docker compose up` and on a cluster. Each difference must be a row of the manual.
+
+use std::fs;
+use std::process::Command;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use serde_json::json;
+use tests::Part;
+use tests::docker::Engine;
+use tests::hosts::Network;
+use tests::images::{Layer, Registry, TestImage};
+use tests::machines::Machines;
+use tests::process::EVENT_TIMEOUT;
+
+use self::Step::{Push, Reboot, Run};
+use crate::loopback::packages::repository;
+use crate::machines::{await_agent, machines};
+
+/// The program of the image. It counts its starts in a file of its container, and crashes on request.
+const PROGRAM: &str = "echo >> /starts; trap 'exit 0' TERM
+until rm /tmp/crash 2> /dev/null; do sleep 0.1; done; exit 1";
+
+/// The commands of the stories. Each place defines `deploy`, `inside` and `project`.
+const COMMANDS: &str = r#"
+up() { if deploy "$@" >&2; then echo ok; else echo failed; fi > result; }
+begin() { up; inside app sh -c 'echo kept > /data/note'; }
+crash() { inside app touch /tmp/crash; }
+edit() { sed -i "$1" compose.yaml; }
+state() {
+  echo -n "$(cat result): "
+  inside app sh -c 'echo $BUILD $WORD, start $(wc -l < /starts), data $(cat /data/*)' 2> /dev/null || echo down
+}
+"#;
+
+const WITH_DOCKER: &str = r#"
+deploy() { docker-compose up --detach ${1:+--pull=always}; }
+inside() { docker-compose exec -T "$@"; }
+project() { docker-compose "${@/remove/down}" ${REMOVE:+--volumes}; }
+"#;
+
+const WITH_MESOS: &str = r#"
+deploy() { mesos deploy . ${1:+--pull}; }
+inside() { mesos exec "$NAME/$1" -- "${@:2}"; }
+project() { mesos "$1" "$NAME" ${REMOVE:+--destroy-volumes}; }
+"#;
+
+enum Step {
+    Run(&'static str),
+    /// Somebody pushes a second build to the tag.
+    Push,
+    Reboot,
+}
+
+struct Story {
+    name: &'static str,
+    /// The keys of the service `app` beside its image and its variable, and then further services.
+    keys: &'static str,
+    steps: &'static [Step],
+    /// The output of `state` with Compose.
+    end: &'static str,
+    /// That on a cluster, if it differs.
+    own_end: Option<&'static str>,
+}
+
+const ALWAYS: &str = "    restart: always";
+
+const USUAL: Story = Story {
+    name: "",
+    keys: ALWAYS,
+    steps: &[Run("up")],
+    end: "",
+    own_end: None,
+};
+
+const STORIES: &[Story] = &[
+    Story {
+        name: "a crash",
+        steps: &[Run("begin; crash")],
+        end: "ok: first one, start 2, data kept",
+        ..USUAL
+    },
+    Story {
+        name: "a service with a port and without `restart` crashes",
+        keys: "    ports: ['8100:80']",
+        steps: &[Run("begin; crash")],
+        end: "ok: down",
+        own_end: Some("ok: first one, start 2, data kept"),
+    },
+    Story {
+        name: "a reboot",
+        steps: &[Run("begin"), Reboot],
+        end: "ok: first one, start 2, data kept",
+        ..USUAL
+    },
+    Story {
+        name: "a restart",
+        steps: &[Run("begin; project restart")],
+        end: "ok: first one, start 2, data kept",
+        ..USUAL
+    },
+    Story {
+        name: "a changed variable",
+        steps: &[Run("begin; edit s/one/two/; up")],
+        end: "ok: first two, start 1, data kept",
+        ..USUAL
+    },
+    Story {
+        name: "a pushed tag",
+        steps: &[Run("begin"), Push, Run("up")],
+        end: "ok: first one, start 1, data kept",
+        ..USUAL
+    },
+    Story {
+        name: "a pushed tag that is pulled",
+        steps: &[Run("begin"), Push, Run("up pull")],
+        end: "ok: second one, start 1, data kept",
+        ..USUAL
+    },
+    Story {
+        name: "a pushed tag with a policy",
+        keys: "    pull_policy: always",
+        steps: &[Run("begin"), Push, Run("up")],
+        end: "ok: second one, start 1, data kept",
+        ..USUAL
+    },
+    Story {
+        name: "a wrong tag",
+        steps: &[Run("begin; edit s/:1/:wrong/; up")],
+        end: "failed: first one, start 1, data kept",
+        ..USUAL
+    },
+    Story {
+        name: "a slow start, under the image's check",
+        keys: "    depends_on: {db: {condition: service_healthy}}
+    volumes: ['shared:/shared']
+    entrypoint: [sh, -c, 'cp /shared/ready /data; exec sh /program']
+  db:
+    image: ${REGISTRY}checked:1
+    volumes: ['shared:/shared']
+    command: [sh, -c, 'sleep 5; echo ready > /shared/ready; exec sh /program']
+volumes: {shared: }",
+        end: "ok: first one, start 1, data ready",
+        ..USUAL
+    },
+    Story {
+        name: "a new container never gets healthy",
+        keys: "    healthcheck: {test: 'false', interval: 1s}",
+        end: "ok: first one, start 1, data",
+        own_end: Some("failed: first one, start 1, data"),
+        ..USUAL
+    },
+    Story {
+        name: "a set-up script fails",
+        keys: "    depends_on: {script: {condition: service_completed_successfully}}
+  script: {image: '${REGISTRY}checked:1', command: 'false'}",
+        end: "failed: down",
+        ..USUAL
+    },
+    Story {
+        name: "a set-up script without dependants fails",
+        keys: "    volumes: ['shared:/data']
+  script:
+    image: ${REGISTRY}checked:1
+    volumes: ['shared:/data']
+    command: [sh, -c, 'echo once >> /data/runs; exit 1']
+volumes: {shared: }",
+        end: "ok: first one, start 1, data once",
+        own_end: Some("failed: first one, start 1, data once"),
+        ..USUAL
+    },
+    Story {
+        name: "a new version without a volume fails",
+        keys: "    tmpfs: [/data]\n    command: [sh, /program]",
+        steps: &[Run("up; edit s/program/missing/; up")],
+        end: "ok: down",
+        own_end: Some("failed: first one, start 1, data"),
+    },
+    Story {
+        name: "you delete a file in a mounted folder",
+        keys: "    volumes: ['./data:/data']",
+        steps: &[Run(
+            "mkdir data; echo a > data/a; echo b > data/b; up; rm data/a; edit s/one/two/; up",
+        )],
+        end: "ok: first two, start 1, data b",
+        own_end: Some("ok: first two, start 1, data a b"),
+    },
+    Story {
+        name: "stop",
+        steps: &[Run("begin; project stop")],
+        end: "ok: down",
+        ..USUAL
+    },
+    Story {
+        name: "stop and start",
+        steps: &[Run("begin; project stop; project start")],
+        end: "ok: first one, start 2, data kept",
+        ..USUAL
+    },
+    Story {
+        name: "stop and up",
+        steps: &[Run("begin; project stop; up")],
+        end: "ok: first one, start 2, data kept",
+        ..USUAL
+    },
+    Story {
+        name: "down with volumes",
+        steps: &[Run("begin; REMOVE=all project remove; up")],
+        end: "ok: first one, start 1, data",
+        ..USUAL
+    },
+];
+
+/// Something that runs Compose files.
+trait Place {
+    fn registry(&self) -> &Registry;
+
+    /// Runs a script that must succeed, with this place's commands. Returns its output.
+    fn run(&self, script: &str) -> String;
+
+    fn reboot(&mut self);
+}
+
+struct Docker {
+    engine: Engine,
+    registry: Registry,
+    network: Network,
+}
+
+struct Cluster {
+    registry: Registry,
+    /// The server, and the machine of the registry.
+    machines: Machines,
+}
+
+impl Place for Docker {
+    fn registry(&self) -> &Registry {
+        &self.registry
+    }
+
+    fn run(&self, script: &str) -> String {
+        let programs = repository().join("target/compose/bin");
+        let script = format!("PATH={}:$PATH\n{WITH_DOCKER}{script}", programs.display());
+        let output = Command::new("bash")
+            .args(["-euc", &script])
+            .env("DOCKER_HOST", format!("unix://{}", self.engine.socket()))
+            .env("REGISTRY", format!("{}/", self.registry.address))
+            .current_dir(self.engine.folder.path())
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{script}\n{output:?}");
+        String::from_utf8_lossy(&[output.stderr, output.stdout].concat()).into_owned()
+    }
+
+    fn reboot(&mut self) {
+        self.engine.restart(&self.network);
+    }
+}
+
+impl Place for Cluster {
+    fn registry(&self) -> &Registry {
+        &self.registry
+    }
+
+    fn run(&self, script: &str) -> String {
+        self.machines[1].run(&format!("export REGISTRY=\n{WITH_MESOS}{script}"))
+    }
+
+    fn reboot(&mut self) {
+        self.machines[1].reboot();
+    }
+}
+
+fn image(build: &str, check: Option<&str>) -> TestImage {
+    let second = Duration::from_secs(1).as_nanos() as u64;
+    let check =
+        check.map(|it| json!({"Test": ["CMD-SHELL", it], "Interval": second, "Retries": 60}));
+    let program = Layer::new().file("program", PROGRAM);
+    TestImage::busybox().layer(program).config(json!({
+        "Cmd": ["sh", "/program"],
+        "Env": ["PATH=/bin", format!("BUILD={build}")],
+        "Volumes": {"/data": {}},
+        "Healthcheck": check,
+    }))
+}
+
+/// Tells all stories, and returns those with another end than the expected one.
+fn surprises(place: &mut impl Place, end_of: impl Fn(&Story) -> &str) -> Vec<String> {
+    let checked = image("first", Some("test -e /shared/ready"));
+    place.registry().push("checked:1", &checked);
+    let mut surprises = Vec::new();
+    for (number, story) in STORIES.iter().enumerate() {
+        let (name, keys) = (format!("story{number}"), story.keys);
+        let script = |it: &str| format!("{COMMANDS}NAME={name}; mkdir -p $NAME; cd $NAME\n{it}");
+        let tag = format!("{name}:1");
+        place.registry().push(&tag, &image("first", None));
+        let app = format!("    image: ${{REGISTRY}}{tag}\n    environment: {{WORD: one}}\n{keys}");
+        place.run(&script(&format!(
+            "cat > compose.yaml <<'END'\nservices:\n  app:\n{app}\nEND"
+        )));
+        for step in story.steps {
+            match step {
+                Run(commands) => println!("{}:\n{}", story.name, place.run(&script(commands))),
+                Push => _ = place.registry().push(&tag, &image("second", None)),
+                Reboot => place.reboot(),
+            }
+        }
+        let deadline = Instant::now() + EVENT_TIMEOUT;
+        loop {
+            let state = place.run(&script("state"));
+            if state.trim() == end_of(story) {
+                break;
+            }
+            if Instant::now() > deadline {
+                surprises.push(format!("{}: {state}", story.name));
+                break;
+            }
+            thread::sleep(Duration::from_millis(200));
+        }
+        place.run(&script("REMOVE=all project remove"));
+    }
+    surprises
+}
+
+#[test]
+fn the_stories_end_so_with_docker_compose() {
+    Part::Containers.require_file("dockerd");
+    Part::Clients.require_file(repository().join("target/compose/bin/docker-compose"));
+    let network = Network::create(1);
+    let mut docker = Docker {
+        engine: Engine::start(&network),
+        registry: Registry::start_in(&network.hosts[0]),
+        network,
+    };
+    assert_eq!(surprises(&mut docker, |it| it.end), [""; 0]);
+}
+
+#[test]
+fn they_end_alike_on_a_cluster_unless_the_manual_says_why() {
+    let manual = fs::read_to_string(repository().join("docs/run/compose.md")).unwrap();
+    for story in STORIES.iter().filter(|it| it.own_end.is_some()) {
+        assert!(
+            manual.contains(&format!("| {}", story.name)),
+            "{}",
+            story.name
+        );
+    }
+    let machines = machines(2);
+    let registry = Registry::start_on(&machines[2]);
+    machines[1].run(&format!(
+        "apt install ./mesos_*.deb; echo {} > /etc/mesos-agent/docker_registry; mesos init --servers 10.0.0.1",
+        registry.url()
+    ));
+    await_agent(&machines[1], 1);
+    machines[1].wait_until("mesos status");
+    let mut cluster = Cluster { registry, machines };
+    assert_eq!(
+        surprises(&mut cluster, |it| it.own_end.unwrap_or(it.end)),
+        [""; 0]
+    );
+}
