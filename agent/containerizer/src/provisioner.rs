@@ -279,6 +279,7 @@ impl Provisioner {
                     layers,
                     upper,
                     work,
+                    is_lasting: lasting.is_some(),
                 };
                 (files, changes)
             }

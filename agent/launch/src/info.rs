@@ -162,10 +162,13 @@ pub enum ImageFiles {
     Overlay {
         /// The layers, lowest first.
         layers: Vec<PathBuf>,
-        /// An empty folder for the container's changes.
+        /// The folder for the container's changes.
         upper: PathBuf,
-        /// An empty folder for the kernel, on the file system of `upper`.
+        /// A folder for the kernel, on the file system of `upper`.
         work: PathBuf,
+        /// Whether a later container gets both folders.
+        #[serde(default)]
+        is_lasting: bool,
     },
     /// A folder with a copy of all files.
     Copy(PathBuf),

@@ -175,6 +175,7 @@ pub(crate) trait System {
         work: &Self::Place,
         target: &Self::Place,
         flags: MountFlags,
+        is_lasting: bool,
     ) -> io::Result<()>;
     /// Makes a mount the root folder and the working directory, and leaves all mounts outside of it.
     fn change_root(&mut self, root: &Self::Place) -> io::Result<()>;
@@ -503,8 +504,9 @@ impl System for Linux {
         work: &Place,
         target: &Place,
         flags: MountFlags,
+        is_lasting: bool,
     ) -> io::Result<()> {
-        root::mount_overlay(layers, upper, work, target, flags)
+        root::mount_overlay(layers, upper, work, target, flags, is_lasting)
     }
 
     fn change_root(&mut self, root: &Place) -> io::Result<()> {

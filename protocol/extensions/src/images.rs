@@ -60,8 +60,10 @@ pub enum Outcome {
     Pending(String),
     /// The image exists.
     Found(Image),
-    /// The image can't be had, for this reason.
+    /// The image can't be found or pulled, for this reason.
     Failed(String),
+    /// Release 1.13 has stored it without a digest, and the registry no longer tells that. No other agent could pull it.
+    NoDigest,
     /// Docker would run the task, or the agent has no store of images.
     NoStore,
 }
@@ -71,7 +73,7 @@ pub enum Outcome {
 #[serde(default)]
 pub struct Image {
     /// The name that always stands for it, such as `postgres:17@sha256:…`. The digest is that of its manifest. Files of
-    /// `docker save` and records of release 1.13 have none, and [`Self::id`] takes its place.
+    /// `docker save` have none, and [`Self::id`] takes its place.
     pub name: String,
     /// The digest of its configuration.
     pub id: String,

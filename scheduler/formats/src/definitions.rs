@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::field::{Field, MAX_DEFINITIONS, MAX_FINDINGS, Reader};
 use crate::status::volume_moves::contradiction;
 use crate::status::warnings::unkept_volumes;
-use crate::{Finding, Origins, differences, written};
+use crate::{Finding, Origins, written};
 
 const NOT_PLAIN: &str = "must have no space and no '#': only the names of jobs may";
 
@@ -173,7 +173,7 @@ impl Definitions {
             let old = state.workload(&it.name)?;
             let may_pull = pulls || it.spec.task.container.iter().any(|it| it.force_pull);
             let paths = unkept_volumes(old).join(", ");
-            let is_replaced = may_pull || !differences(old.spec(), &it.spec).is_empty();
+            let is_replaced = may_pull || !old.spec().as_written().has_same_instances(&it.spec);
             let message = format!(
                 "has data in {paths}, which ends with the running tasks. To save it, first run `mesos exec {} -- tar -c PATH`",
                 shell_word(it.name.as_str())

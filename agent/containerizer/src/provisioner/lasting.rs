@@ -33,6 +33,9 @@ const FORMAT: u32 = 1;
 /// release the folder.
 const UNUSED_TIMEOUT: Duration = Duration::from_secs(30 * 24 * 3600);
 
+/// Maximum number of folders of one owner. A container that needs a further one fails.
+const MAX_FOLDERS: usize = 1000;
+
 /// Number of digits of the hash by which a folder's name tells its owner.
 const OWNER_DIGITS: usize = 16;
 
@@ -144,6 +147,7 @@ impl LastingFiles {
         image: &Image,
         backend: Backend,
     ) -> Result<(PathBuf, Claim), ImageError> {
+        self.check_limit(name)?;
         let claim = loop {
             let freed = self.freed.notified();
             if let Some(claim) = self.try_claim(name, container, image, backend) {
@@ -156,6 +160,19 @@ impl LastingFiles {
             remove_folder(&folder).map_err(failed("empty", &folder))?;
         }
         Ok((folder, claim))
+    }
+
+    fn check_limit(&self, name: &str) -> Result<(), ImageError> {
+        let entries = self.entries();
+        let owned = entries
+            .keys()
+            .filter(|it| it.get(..OWNER_DIGITS) == name.get(..OWNER_DIGITS));
+        if entries.contains_key(name) || owned.count() < MAX_FOLDERS {
+            return Ok(());
+        }
+        Err(ImageError::Invalid(format!(
+            "the agent keeps the files of {MAX_FOLDERS} containers for this owner already: remove services that have `keep_files`"
+        )))
     }
 
     fn try_claim(

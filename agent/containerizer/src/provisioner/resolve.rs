@@ -1,9 +1,9 @@
 //! The answers to a scheduler's requests for images.
 
 use extensions::images::{Image, Mode, Outcome, Resolve};
-use images::{Name, Progress, Pull, Store};
+use images::{Name, Progress, Pull, Source};
 
-use super::Provisioner;
+use super::{Provider, Provisioner};
 use crate::containerizer::ReportProgress;
 
 impl Provisioner {
@@ -17,18 +17,16 @@ impl Provisioner {
         else {
             return Outcome::NoStore;
         };
-        match find(&provider.store, request, report).await {
-            Ok(image) => Outcome::Found(image),
-            Err(error) => Outcome::Failed(error.to_string()),
-        }
+        let found = find(provider, request, report).await;
+        found.unwrap_or_else(|error| Outcome::Failed(error.to_string()))
     }
 }
 
 async fn find(
-    store: &Store,
+    Provider { store, options, .. }: &Provider,
     request: &Resolve,
     report: ReportProgress,
-) -> Result<Image, images::Error> {
+) -> Result<Outcome, images::Error> {
     let name: Name = request.image.parse()?;
     let pull = Pull {
         name: &request.image,
@@ -40,10 +38,14 @@ async fn find(
         Mode::Find | Mode::Refresh => store.describe(pull, report).await?,
         Mode::Pull => store.pull(pull, report).await?.image().clone(),
     };
-    Ok(Image {
+    let has_digest = image.digest.is_some() || name.digest().is_some();
+    if !has_digest && matches!(options.store.source, Source::Registry(_)) {
+        return Ok(Outcome::NoDigest);
+    }
+    Ok(Outcome::Found(Image {
         name: image.pinned_name(&name).to_string(),
         id: image.id.to_string(),
         volumes: image.config.volumes.into_iter().collect(),
         health_check: image.config.health_check,
-    })
+    }))
 }

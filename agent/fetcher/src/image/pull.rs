@@ -69,7 +69,7 @@ fn resolve(origin: &dyn Origin, order: &PullOrder) -> io::Result<Resolved> {
     let stored = order.stored.as_ref().map(|id| origin.find(id));
     match stored.transpose()?.flatten() {
         Some(mut image) => {
-            // Only the name leads to the manifest.
+            // An image's ID doesn't lead to its manifest, so the digest is known only while the tag has not moved.
             let named = origin.resolve().ok().map(|it| it.image);
             image.digest = named
                 .filter(|it| it.id == image.id)

@@ -162,13 +162,14 @@ pub(super) fn mount_image<S: System>(
             layers,
             upper,
             work,
+            is_lasting,
         } => {
             let layers = layers.iter().rev().map(|layer| system.open_folder(layer));
             let layers = layers.collect::<io::Result<Vec<_>>>()?;
             let (upper, work) = (system.open_folder(upper)?, system.open_folder(work)?);
             let mut flags = MountFlags::empty();
             flags.set(MountFlags::NODEV, !allows_devices);
-            system.mount_overlay(&layers, &upper, &work, target, flags)
+            system.mount_overlay(&layers, &upper, &work, target, flags, *is_lasting)
         }
         ImageFiles::Copy(folder) => {
             let copy = system.open_folder(folder)?;

@@ -167,6 +167,7 @@ fn the_root_changes_after_all_mounts_and_before_privileges_are_dropped() {
             layers: vec!["/low".into(), "/high".into()],
             upper: "/upper".into(),
             work: "/work".into(),
+            is_lasting: false,
         },
         mount_point: "/r".into(),
         sandbox: "/sandbox".into(),

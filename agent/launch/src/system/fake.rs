@@ -238,6 +238,7 @@ impl System for FakeSystem {
         _: &PathBuf,
         target: &PathBuf,
         _: MountFlags,
+        _: bool,
     ) -> io::Result<()> {
         self.call(format!("overlay {layers:?} {}", target.display()))
     }

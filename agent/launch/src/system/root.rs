@@ -16,6 +16,7 @@ pub(super) fn mount_overlay(
     work: &Place,
     target: &Place,
     flags: MountFlags,
+    is_lasting: bool,
 ) -> io::Result<()> {
     // The options must fit into a page of memory. With paths this short, that is enough for 500 layers.
     let name = |place: &Place| place.path().display().to_string();
@@ -27,6 +28,10 @@ pub(super) fn mount_overlay(
         let (target, options) = (target.path(), options.as_c_str());
         mount("overlay", target, "overlay", flags, options)
     };
+    // `volatile` ignores fsync(2), and Linux refuses to mount such changes again.
+    if is_lasting {
+        return Ok(attempt(options)?);
+    }
     // Without `volatile`, the container's end syncs the whole disk. Linux has the option since 5.10.
     match attempt(format!("{options},volatile")) {
         Err(Errno::INVAL) => Ok(attempt(options)?),

@@ -196,7 +196,7 @@ impl<'a> Order<'a> {
             definition.set("instances", &lifecycle.mode.place, "per-agent");
         } else {
             definition.copy("instances", lifecycle.replicas.as_ref());
-            // Nothing reaches a set-up script. Other services that lack the key are better restarted.
+            // Without ports, a check or dependants, it is probably a set-up script, which must run only once.
             let may_be_script = service.ports.is_empty()
                 && lifecycle.check.is_none()
                 && !self.awaited.contains(name);

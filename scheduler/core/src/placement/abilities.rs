@@ -1,9 +1,10 @@
 //! The abilities and extensions that a task needs of its agent, such as running images.
 
 use extensions::Extension;
+use extensions::task::EXECUTOR_IN_IMAGE;
 use model::abilities::{ATTRIBUTE, Ability};
 
-use crate::spec::{Engine, Network, Task, VolumeSource};
+use crate::spec::{Command, Engine, Network, Task, VolumeSource};
 use crate::state::{Agent, NetworkSupport, Shortage};
 
 impl Agent {
@@ -71,6 +72,9 @@ impl Task {
         let resolved = self.resolved_image();
         if resolved.is_some_and(|it| it.keeps_files || !it.image.has_manifest_digest()) {
             Some(Extension::ResolvedImages)
+        } else if matches!(&self.command, Command::Program { program, .. } if program == EXECUTOR_IN_IMAGE)
+        {
+            Some(Extension::OneOffTasks)
         } else if self.files.iter().any(|it| it.replaces) {
             Some(Extension::ReplacedFiles)
         } else {

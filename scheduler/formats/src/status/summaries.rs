@@ -181,7 +181,7 @@ pub(super) fn obstacle_summary(obstacle: &Obstacle) -> String {
         Obstacle::Image(progress) if progress.is_empty() => {
             "waiting for the images of its deployment".to_owned()
         }
-        Obstacle::Image(progress) => format!("getting its image: {progress}"),
+        Obstacle::Image(progress) => format!("getting its image {progress}"),
         Obstacle::Promotion => "waiting for promotion".to_owned(),
         Obstacle::Unconfirmed => "waiting for the master to report its tasks".to_owned(),
         Obstacle::AgentAway(host) => format!("waiting for the agent on {host}"),

@@ -55,9 +55,14 @@ pub(crate) fn unkept_volumes(workload: &Workload) -> Vec<&str> {
 
 /// Returns a sentence if no agent could tell which image the current version's tag stands for.
 pub(super) fn of_unresolved_image(workload: &Workload) -> Option<String> {
-    let reason = workload.current.unresolved.as_ref()?;
+    let spec = workload.spec();
+    let lacks_files = spec.service().is_some_and(|it| it.keeps_files)
+        && !spec.task.keeps_files()
+        && workload.gates.image.is_none();
+    let reason = (workload.current.unresolved.as_deref())
+        .or(lacks_files.then_some("it has not been looked up for the running instances"))?;
     Some(format!(
-        "Its image is not fixed, and its VOLUME and HEALTHCHECK don't apply, because {reason}. `mesos restart {}` tries again.",
+        "Its image is not fixed, and `keep_files`, VOLUME and HEALTHCHECK don't apply, because {reason}. `mesos restart {}` tries again.",
         scheduler_core::shell_word(workload.name.as_str())
     ))
 }

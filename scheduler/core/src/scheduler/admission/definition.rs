@@ -50,7 +50,7 @@ impl Admission<'_> {
         let is_new =
             old.is_none_or(|it| it.current.config != next.config || has_unfinished_rollout(it));
         let image = images::gate_of(&next, is_new, edits);
-        // It counts as new until the image is known.
+        // Its instances count as outdated until the lookup shows whether the image has changed.
         if image == Some(ImageGate::Refresh) {
             next.config = next.version;
         }

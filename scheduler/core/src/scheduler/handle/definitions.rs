@@ -114,10 +114,6 @@ fn redefined(
     workload.current = Arc::clone(next);
     (workload.is_removed, workload.delay) = (false, None);
     (workload.rollout_failures, workload.has_started) = (0, false);
-    let failed = workload.finished.iter().filter(|it| it.1.has_failed);
-    for id in Vec::from_iter(failed.map(|it| it.0.clone())) {
-        workload.finished.remove(&id);
-    }
     // A revert to the version that has served must not run its finished instances again.
     workload.keep_finished(&[next.config, serving.unwrap_or(next).config]);
     drop_oldest_versions(&mut workload, before);

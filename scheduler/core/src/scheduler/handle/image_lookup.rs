@@ -8,6 +8,7 @@ use std::time::Duration;
 use extensions::Extension;
 use extensions::images::{Image, Login, Mode, Outcome};
 
+use crate::Timestamp;
 use crate::access::Identity;
 use crate::placement::Constraints;
 use crate::scheduler::Turn;
@@ -21,6 +22,9 @@ const MAX_REFUSALS: usize = 3;
 
 /// Time for which a deployment waits for a cluster's first agent.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// Maximum time for which it waits for a new list of agents, before it takes one for too old.
+const LIST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The state of the search for an image.
 pub(super) enum Finding {
@@ -57,13 +61,24 @@ impl<'a> Lookup<'a> {
         (self.workload.target()).is_some_and(|it| it.spec.task.resolved_image().is_some())
     }
 
+    /// Returns whether the list of agents is older than the request, so that they may have been upgraded since.
+    fn awaits_list(&self, now: Timestamp) -> bool {
+        let asked = self.workload.current.version;
+        self.agents.listed() < asked && (asked - LIST_TIMEOUT..asked + LIST_TIMEOUT).contains(&now)
+    }
+
     fn find(&mut self, mode: Mode, turn: &mut Turn<'_, '_>) -> Finding {
         let unresolved = |reason: String| Finding::Unresolved(Some(reason));
         let (capable, old): (Vec<_>, Vec<_>) = (self.candidates().into_iter())
             .partition(|it| it.has(Extension::ResolvedImages) == Some(true));
-        match (self.agents.list_state(), old.first()) {
+        // An agent that has just joined has no known release.
+        let old = (old.iter()).find(|it| it.release.is_some() || capable.is_empty());
+        match (self.agents.list_state(), old) {
             (ListState::Refused, _) => {
                 return unresolved("the master doesn't list its agents".to_owned());
+            }
+            (_, Some(_)) if self.awaits_list(turn.now) => {
+                return Finding::Waiting("once an agent is ready".to_owned());
             }
             // During an upgrade, it must still be able to run on all its agents.
             (_, Some(old)) if capable.is_empty() || !self.serves_resolved_image() => {
@@ -77,7 +92,7 @@ impl<'a> Lookup<'a> {
                     "the cluster has no agent that could pull its image".to_owned(),
                 );
             }
-            _ => return Finding::Waiting("no agent is ready".to_owned()),
+            _ => return Finding::Waiting("once an agent is ready".to_owned()),
         }
         let name = self.workload.spec().task.image().unwrap_or_default();
         let (mut refusals, mut silent, mut has_hope) = (Vec::new(), None, false);
@@ -88,6 +103,11 @@ impl<'a> Lookup<'a> {
                 Reply::Answered(Outcome::Pending(text)) => return waiting(host, &text),
                 Reply::Answered(Outcome::Failed(reason)) => {
                     refusals.push(Some(format!("on {host}: {reason}")))
+                }
+                Reply::Answered(Outcome::NoDigest) => {
+                    return unresolved(format!(
+                        "the agent on {host} has it from an earlier release, without a digest (`mesos deploy --pull` takes the registry's)"
+                    ));
                 }
                 Reply::Answered(Outcome::NoStore) => refusals.push(None),
                 Reply::Silent => (silent, has_hope) = (Some(host), true),
@@ -101,7 +121,9 @@ impl<'a> Lookup<'a> {
             silent.map(|host| format!("the agent on {host} doesn't answer the scheduler"));
         match (refusals.iter().flatten().next(), silence) {
             (Some(reason), _) => Finding::Failed(reason.clone()),
-            (None, Some(silence)) if refusals.is_empty() && has_hope => Finding::Waiting(silence),
+            (None, Some(silence)) if refusals.is_empty() && has_hope => {
+                Finding::Waiting(format!("although {silence}"))
+            }
             (None, silence) => Finding::Unresolved(silence.filter(|_| refusals.is_empty())),
         }
     }
@@ -150,7 +172,7 @@ impl<'a> Lookup<'a> {
                     return Finding::Failed(format!("on {}: {reason}", agent.host));
                 }
                 // An agent that is out of reach must not hold up the others.
-                Reply::Answered(Outcome::Found(_) | Outcome::NoStore)
+                Reply::Answered(Outcome::Found(_) | Outcome::NoDigest | Outcome::NoStore)
                 | Reply::Silent
                 | Reply::Hopeless => {}
             }

@@ -67,7 +67,12 @@ impl Deployer<'_> {
                 .iter()
                 .map(|it| &it.0.name)
                 .filter(|it| *it != name);
-            let others = others.map(|it| (it.clone(), format!("the image of {name} can't be had")));
+            let others = others.map(|it| {
+                (
+                    it.clone(),
+                    format!("the image of {name} could not be pulled"),
+                )
+            });
             let own = (name.clone(), format!("{reason}. Nothing was stopped"));
             return self.fail_with_dependents([own].into_iter().chain(others).collect(), turn);
         }

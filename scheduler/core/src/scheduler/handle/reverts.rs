@@ -89,7 +89,7 @@ impl Deployer<'_> {
         if let Some(name) = failures.keys().find(is_spared) {
             let (cause, name) = (reason.trim_end_matches('.'), shell_word(name.as_str()));
             reason = format!(
-                "{cause}. It stays, since it may have changed its volumes, and succeeds if it recovers. \
+                "{cause}. The new version goes on, because it may have changed its volumes. \
                  `mesos rollback {name}` starts the old version on that data"
             );
         }

@@ -131,6 +131,11 @@ pub(crate) fn end_wait(workload: &mut Workload, now: Timestamp) {
         before.is_some() && service.is_some_and(|it| it.rollout.canary > 0);
     workload.gates.kept_count = None;
     workload.delay = None;
+    // Any sooner, and the former version would try again in their place.
+    let failed = workload.finished.iter().filter(|it| it.1.has_failed);
+    for id in Vec::from_iter(failed.map(|it| it.0.clone())) {
+        workload.finished.remove(&id);
+    }
     workload.stage = match before.filter(|_| workload.gates.needs_promotion) {
         Some(before) => Stage::Canary {
             before,

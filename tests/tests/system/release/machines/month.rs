@@ -120,6 +120,11 @@ fn join_with_small_disk(machines: &Machines, registry: &Registry) {
 fn fill_a_volume(gallery: &Project, machine: &Machine) {
     gallery.run(&format!("mesos volumes move $GROUP/php {}", machine.ip()));
     await_recovery(&GALLERY, gallery);
+    // Only this machine's disk can have an overlay. The others copy their images.
+    gallery.exec("php", "touch /tmp/own");
+    machine.run("ls /var/lib/mesos/container-files/*/upper/tmp/own");
+    gallery.run("mesos restart $GROUP/php");
+    gallery.exec("php", "cat /tmp/own");
     gallery.run("mesos exec $GROUP/php -- sh -c 'cat /dev/zero > /var/www/media/video' || true");
     gallery.wait_until("{ mesos why $GROUP/php 2>&1 || true; } | grep disk_reserve");
     gallery.run("mesos exec --new --user root $GROUP/php -- rm /var/www/media/video");
