@@ -359,9 +359,11 @@ impl Operator {
             let mut own = plan.add_group_volumes(it.program, workload(it).definition(it));
             if plan.has_images {
                 // A wrong tag would fail the other services of its request, too, and leave no new service.
-                let runs = (self.scene.observer)
-                    .with_rules(|rules| rules.truth.tasks_of(it.program.workload).any(Task::runs));
-                let is_later = all.len() == 1 && runs && self.wanted[it.program.workload].is_some();
+                let former = self.wanted[it.program.workload].map(|it| it.program);
+                let serves = |task: &Task| task.runs() && Some(task.launch.program) == former;
+                let is_later = all.len() == 1
+                    && (self.scene.observer)
+                        .with_rules(|rules| rules.truth.tasks_of(it.program.workload).any(serves));
                 let is_mistyped = is_later
                     && it.program.flaw == Flaw::Crashes
                     && it.program.generation.is_multiple_of(2);

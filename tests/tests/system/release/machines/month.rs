@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use tests::images::Registry;
-use tests::machines::{Machine, Machines};
+use tests::machines::Machines;
 
 use crate::machines::compose::blog::BLOG;
 use crate::machines::compose::gallery::GALLERY;
@@ -50,7 +50,7 @@ fn nothing_that_was_written_is_lost() {
         (application.check)(project);
     });
     join_with_small_disk(&machines, &registry);
-    fill_a_volume(&gallery, &machines[SMALL]);
+    fill_a_volume(&gallery, &machines);
 
     drop(registry);
     blog.assert_refused(PULL, "10.0.0.3");
@@ -117,7 +117,8 @@ fn join_with_small_disk(machines: &Machines, registry: &Registry) {
     machines[SMALL].wait_until("id team-acme");
 }
 
-fn fill_a_volume(gallery: &Project, machine: &Machine) {
+fn fill_a_volume(gallery: &Project, machines: &Machines) {
+    let machine = &machines[SMALL];
     gallery.run(&format!("mesos volumes move $GROUP/php {}", machine.ip()));
     await_recovery(&GALLERY, gallery);
     // Only this machine's disk can have an overlay. The others copy their images.
@@ -126,7 +127,10 @@ fn fill_a_volume(gallery: &Project, machine: &Machine) {
     gallery.run("mesos restart $GROUP/php");
     gallery.exec("php", "cat /tmp/own");
     gallery.run("mesos exec $GROUP/php -- sh -c 'cat /dev/zero > /var/www/media/video' || true");
-    gallery.wait_until("{ mesos why $GROUP/php 2>&1 || true; } | grep disk_reserve");
+    // It is evicted only if the agent has seen it grow.
+    gallery.run("mesos stop $GROUP");
+    machines[SERVER].wait_until("{ mesos doctor || true; } | grep 'Refusing new tasks'");
     gallery.run("mesos exec --new --user root $GROUP/php -- rm /var/www/media/video");
+    gallery.run("mesos start $GROUP");
     await_recovery(&GALLERY, gallery);
 }

@@ -187,11 +187,14 @@ impl Operator {
                 }
                 // The version that these tasks run has been given up, since its job kept failing.
                 (_, Some(workload), text) if text.contains("First deploy the one") => {
+                    // Or their tag has moved on.
                     let is_superseded = |id: &&TaskId| {
-                        self.scene.observer.with_rules(|it| {
-                            let versions = it.truth.tasks.get(*id).zip(it.truth.defined[workload]);
-                            versions.is_some_and(|(task, latest)| task.launch.program != latest)
-                        })
+                        plan.has_images
+                            || self.scene.observer.with_rules(|it| {
+                                let versions =
+                                    it.truth.tasks.get(*id).zip(it.truth.defined[workload]);
+                                versions.is_some_and(|(task, latest)| task.launch.program != latest)
+                            })
                     };
                     ids.into_iter()
                         .filter(is_superseded)

@@ -74,7 +74,8 @@ impl Versions {
         let is_seen = wishes.iter().all(|it| it.count > Some(0));
         let latest = history.iter().rposition(|it| it.1 && it.0 != present)?;
         // An unfinished version may serve while a later one waits.
-        let may_wait = service.after.or(service.job).is_some() || service.canary > 0;
+        let may_wait =
+            service.after.or(service.job).is_some() || service.canary > 0 || truth.plan.has_images;
         let allowed = match may_wait && !has_succeeded {
             true => &history[latest..],
             false => &history[latest..=latest],
