@@ -26,10 +26,9 @@ pub(crate) fn did_you_mean<'a>(typed: &str, known: impl IntoIterator<Item = &'a 
 /// Returns the advice for a command of Docker, Kubernetes or Nomad, on a line of its own.
 pub(crate) fn instead_of(command: &str) -> Option<String> {
     let advice = match command {
-        "apply" | "up" | "create" | "start" => "`mesos deploy FILE` starts services and jobs.",
+        "apply" | "up" | "create" => "`mesos deploy FILE` starts services and jobs.",
         "list" | "ls" | "get" => "`mesos status` lists services and jobs, and `mesos ps` tasks.",
         "describe" => "`mesos why NAME` explains a service, job or task.",
-        "stop" => "`mesos scale NAME 0` stops a service, and `mesos kill NAME` a task.",
         "rm" | "delete" | "down" => "`mesos remove NAME` removes a service, job or group.",
         "node" | "nodes" => "`mesos agents` lists the machines.",
         _ => return None,

@@ -12,6 +12,7 @@ use crate::output::note;
 use crate::scheduler::by_name;
 use crate::terminal::{EndingSignals, Mode, SIGNAL_STATUS};
 use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
 use client::agent_client::{AgentClient, Output};
 use client::cluster::Cluster;
 use extensions::Extension;
@@ -48,7 +49,7 @@ pub(crate) struct Exec {
     #[arg(short = 'T', long)]
     no_tty: bool,
     /// Runs the command as this user of the image: a name or a number, optionally with `:` and a group.
-    #[arg(short, long)]
+    #[arg(short, long, value_parser = NonEmptyStringValueParser::new())]
     user: Option<String>,
     /// Runs the command in a new container with the service's image, variables, network and named volumes, as
     /// `docker compose run` does. It also starts on a full disk.
@@ -188,7 +189,11 @@ struct Target {
 async fn find(task: &TaskArguments, cluster: &Cluster) -> Result<Target, Box<dyn Error>> {
     let task = by_name::one_task(cluster, task).await?;
     if !is_active(&task) {
-        return Err(format!("task '{}' has ended", task_names::shown(&task)).into());
+        return Err(format!(
+            "task '{}' has ended. For a service, `mesos exec --new` starts a container",
+            task_names::shown(&task)
+        )
+        .into());
     }
     let agents = cluster.agents().await?.agents;
     let mut agents = agents.iter();

@@ -14,6 +14,7 @@ use crate::find::TaskArguments;
 use crate::output::hints::quote;
 use crate::output::note;
 use crate::scheduler::{Scheduler, Workloads as _, owners};
+use crate::terminal::EndingSignals;
 
 /// Returns whether a name is that of a service which a full disk keeps from running.
 pub(super) async fn is_locked_out(cluster: &Cluster, name: &str) -> bool {
@@ -37,6 +38,7 @@ pub(super) async fn with_task(
 ) -> Result<u8, Box<dyn Error>> {
     let name: Name = name.parse()?;
     let scheduler = &owners::owner(cluster, &name, true).await?;
+    let mut ending = EndingSignals::catch()?;
     let path = format!("one-off/{name}");
     let OneOff { job, left_out } = scheduler.call(Method::POST, &path, Bytes::new()).await?;
     if !left_out.is_empty() {
@@ -47,7 +49,7 @@ pub(super) async fn with_task(
     }
     let result = tokio::select! {
         result = async { work(&start(scheduler, &job).await?).await } => result,
-        () = daemon::interrupted() => Err("Interrupted.".into()),
+        status = ending.exit_status() => u8::try_from(status).map_err(Box::from),
     };
     let path = format!("workloads/{job}?force=true");
     if let Err(error) = scheduler

@@ -225,12 +225,12 @@ fn roll_back_group(call: &Call<'_>, path: &[&str]) -> Handled {
         let message = format!("'{group}' is a group: name a member to choose its version");
         return Err(Error::new(422, message));
     }
-    let latest = members(call.state, &group)
-        .map(|it| it.last_change().0)
-        .max();
-    let touched = members(call.state, &group).filter(|it| Some(it.last_change().0) == latest);
+    let is_one_off = |it: &Workload| it.spec().job().is_some_and(|it| it.is_one_off);
+    let deployed = || members(call.state, &group).filter(|it| !is_one_off(it));
+    let latest = deployed().map(|it| it.last_change().0).max();
+    let touched = deployed().filter(|it| Some(it.last_change().0) == latest);
     let (touched, mut changes, mut lines) = (Vec::from_iter(touched), Vec::new(), Vec::new());
-    let has_neighbours = members(call.state, &group).nth(1).is_some();
+    let has_neighbours = deployed().nth(1).is_some();
     for member in &touched {
         let (name, previous) = (&member.name, member.previous_version());
         // This member would skip a version, so the group would get a mix of versions that never ran together.

@@ -365,6 +365,7 @@ impl Status {
             },
             image_warnings: warnings::of_unresolved_image(workload)
                 .into_iter()
+                .chain(warnings::of_left_volumes(workload))
                 .chain(warnings::of_image(workload))
                 .collect(),
             volume_warnings: warnings::of_volumes(&spec.task),

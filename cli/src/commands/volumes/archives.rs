@@ -348,7 +348,7 @@ async fn find_stopped(
         Some(own) if own.is_in_use && !own.is_outdated => {
             let service = quote(own.user.as_ref().unwrap_or(&own.service));
             return Err(format!(
-                "{service} uses this volume. `mesos scale {service} 0` stops a service, and a job must have no run."
+                "{service} uses this volume. `mesos stop {service}` stops a service, and a job must have no run."
             )
             .into());
         }

@@ -20,8 +20,7 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 /// The services that run, in the order of their start. Those of one step don't depend on each other.
 pub(super) struct Pause<'a> {
     scheduler: &'a Scheduler<'a>,
-    /// The name and the number of instances of each.
-    steps: Vec<Vec<(String, u32)>>,
+    steps: Vec<Vec<String>>,
 }
 
 impl<'a> Pause<'a> {
@@ -52,9 +51,7 @@ impl<'a> Pause<'a> {
 
     /// Returns the commands that start the services.
     pub(super) fn commands(&self) -> String {
-        let command = |(name, count): &(String, u32)| {
-            format!("\n  {} scale {} {count}", program(), quote(name))
-        };
+        let command = |name: &String| format!("\n  {} start {}", program(), quote(name));
         self.steps.iter().flatten().map(command).collect()
     }
 
@@ -71,8 +68,8 @@ impl<'a> Pause<'a> {
             ));
         }
         for step in self.steps.iter().rev() {
-            note(&format!("Stopping {}", names(step)));
-            self.scale(step, |_| 0).await?;
+            note(&format!("Stopping {}", some_of(step)));
+            self.switch("stop", step).await?;
         }
         Ok(())
     }
@@ -81,9 +78,9 @@ impl<'a> Pause<'a> {
     pub(super) async fn start(&self) -> Result<(), String> {
         let mut result = Ok(());
         for step in &self.steps {
-            note(&format!("Starting {}", names(step)));
+            note(&format!("Starting {}", some_of(step)));
             let started = tokio::select! {
-                started = self.scale(step, |count| count) => started,
+                started = self.switch("start", step) => started,
                 () = daemon::interrupted() => return Err(format!("Interrupted. Start the services with:{}", self.commands())),
             };
             result = result.and(started);
@@ -96,14 +93,10 @@ impl<'a> Pause<'a> {
         })
     }
 
-    async fn scale(
-        &self,
-        step: &[(String, u32)],
-        count: fn(u32) -> u32,
-    ) -> Result<(), Box<dyn Error>> {
+    async fn switch(&self, verb: &str, step: &[String]) -> Result<(), Box<dyn Error>> {
         let mut deployments = Vec::new();
-        for (name, before) in step {
-            let path = format!("scale/{name}?force=true&instances={}", count(*before));
+        for name in step {
+            let path = format!("{verb}/{name}?force=true");
             let receipt: Receipt = self
                 .scheduler
                 .call(Method::POST, &path, Bytes::new())
@@ -133,23 +126,8 @@ impl<'a> Pause<'a> {
     }
 }
 
-/// Returns the name and the number of instances of a service that is meant to run.
-fn running(status: &Status) -> Option<(String, u32)> {
-    let wanted = status
-        .availability
-        .filter(|it| it.wanted > 0 && !status.is_per_agent)?
-        .wanted;
-    Some((
-        status.name.clone(),
-        u32::try_from(wanted + status.finished).ok()?,
-    ))
-}
-
-fn names(step: &[(String, u32)]) -> String {
-    some_of(
-        &step
-            .iter()
-            .map(|(name, _)| name.clone())
-            .collect::<Vec<_>>(),
-    )
+/// Returns the name of a service that is meant to run.
+fn running(status: &Status) -> Option<String> {
+    let is_wanted = status.availability?.wanted > 0 && !status.is_per_agent;
+    is_wanted.then(|| status.name.clone())
 }

@@ -292,3 +292,24 @@ fn a_script_that_fails_runs_once_for_each_deployment() {
         assert_eq!(cluster.launched.len(), launches);
     }
 }
+
+#[test]
+fn a_failed_script_does_not_run_again_while_its_fix_waits_for_an_image() {
+    let cluster = &mut cluster(1);
+    let script = |command| {
+        put(
+            "app",
+            with_image("app:1", command, 1, |it| it.restart = Restart::Never),
+        )
+    };
+    assert_fails(outcome(cluster, vec![script("crash")]), "is not restarted");
+    registry(cluster).silent.insert(routers::address("a0"));
+    cluster
+        .change(vec![script("fixed"), Change::PullImages])
+        .unwrap();
+    cluster.pass(15);
+    assert_eq!(cluster.launched.len(), 1);
+    registry(cluster).silent.clear();
+    cluster.pass(15);
+    assert_eq!(cluster.launched.len(), 2);
+}

@@ -67,6 +67,25 @@ pub(super) fn of_unresolved_image(workload: &Workload) -> Option<String> {
     ))
 }
 
+/// Returns a sentence for each volume that the previous version had from its image, and that the current one lacks.
+pub(super) fn of_left_volumes(workload: &Workload) -> Vec<String> {
+    let previous = (workload.previous_version()).and_then(|it| workload.revisions.get(&it));
+    let image = previous.and_then(|it| it.spec.task.resolved_image());
+    let paths = image.iter().flat_map(|it| &it.added_volumes);
+    let task = &workload.spec().task;
+    let is_left = |path: &&String| {
+        let folder = Volume::folder_for(path);
+        workload.gates.image.is_none() && task.own_volumes().all(|(it, _)| it.path != folder)
+    };
+    let warning = |path| {
+        format!(
+            "This version lacks the data that the previous one had in {path}. `mesos volumes` lists it, and `mesos rollback {}` brings it back.",
+            scheduler_core::shell_word(workload.name.as_str())
+        )
+    };
+    paths.filter(is_left).map(warning).collect()
+}
+
 /// Returns a sentence if the files in an image's `VOLUME` end with each task.
 fn lost_volume(task: &Task, path: &str) -> Option<String> {
     let mounts = || task.volumes.iter().map(|it| Path::new(&it.path));

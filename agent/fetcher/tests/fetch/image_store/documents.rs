@@ -87,13 +87,13 @@ async fn an_image_of_an_earlier_release_gets_its_user_and_runs_without_its_regis
     assert_eq!(user().await, "1234");
     make_old(&bench);
     assert_eq!([user().await, user().await], ["1234"; 2]);
-    // Only the configuration was read again, so the tag may have moved.
-    assert_eq!([mock.count("/manifests/"), mock.count("/blobs/")], [1, 3]);
+    // No layer was read again. The manifest only tells the digest, if the tag has not moved.
+    assert_eq!([mock.count("/manifests/"), mock.count("/blobs/")], [2, 4]);
 
     make_old(&bench);
     is_up.store(false, Ordering::SeqCst);
     assert_eq!([user().await, user().await], [""; 2]);
-    assert_eq!(mock.count("/blobs/"), 4);
+    assert_eq!(mock.count("/blobs/"), 5);
 
     let bench = Bench::new();
     bench.save("app", &image);

@@ -142,7 +142,7 @@ pub(crate) fn destroy(
         let name = &user.name;
         return Err(Refusal::Conflict(match user.spec().job() {
             Some(_) => format!("a run of '{name}' needs this volume: wait for its end, or kill it"),
-            None => format!("'{name}' uses this volume: `mesos scale {name} 0` stops it"),
+            None => format!("'{name}' uses this volume: `mesos stop {name}` stops it"),
         }));
     }
     let owner = &volume.name.owner;

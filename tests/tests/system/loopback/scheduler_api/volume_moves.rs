@@ -38,7 +38,7 @@ fn an_import_brings_an_export_back_and_changes_nothing_if_it_is_refused() {
     fs::write(folder.join("db/table"), vec![7; 20 << 20]).unwrap();
     let file = |name: &str| site.cluster.folder.path().join(name).display().to_string();
     let export = format!("volumes export db {}", file("db.tar"));
-    assert_has(&site.mesos(1, &export, ""), "`mesos scale db 0`");
+    assert_has(&site.mesos(1, &export, ""), "`mesos stop db`");
     site.mesos(0, "scale db 0", "");
     assert_has(&site.mesos(0, &export, ""), "Copied 20 MB");
     assert_has(&site.mesos(1, &export, ""), "exists");

@@ -53,7 +53,7 @@ fn data_survives_growth_a_rollback_and_a_group_that_leaves_it_out() {
     wait_for_starts(&site, &log, 3);
 
     let destroy = format!("volumes destroy {id} --yes");
-    assert_has(&site.mesos(1, &destroy, ""), "`mesos scale shop/db 0`");
+    assert_has(&site.mesos(1, &destroy, ""), "`mesos stop shop/db`");
     let retire = || {
         let answer = site.call("PUT", "/v2/groups/shop", &json!({"apps": []}));
         assert_eq!(answer.status, 200, "{}", answer.text());

@@ -21,7 +21,7 @@ use crate::machines::{await_agent, machines};
 const PROGRAM: &str = "echo >> /starts; trap 'exit 0' TERM
 until rm /tmp/crash 2> /dev/null; do sleep 0.1; done; exit 1";
 
-/// The commands of the stories. Each place defines `deploy`, `inside` and `project`.
+/// The commands of the stories. Each place defines `deploy`, `inside`, `project` and `back_up`.
 const COMMANDS: &str = r#"
 up() { if deploy "$@" >&2; then echo ok; else echo failed; fi > result; }
 begin() { up; inside app sh -c 'echo kept > /data/note'; }
@@ -36,12 +36,14 @@ state() {
 const WITH_DOCKER: &str = r#"
 deploy() { docker-compose up --detach ${1:+--pull=always}; }
 inside() { docker-compose exec -T "$@"; }
+back_up() { project stop; project start; }
 project() { docker-compose "${@/remove/down}" ${REMOVE:+--volumes}; }
 "#;
 
 const WITH_MESOS: &str = r#"
 deploy() { mesos deploy . ${1:+--pull}; }
 inside() { mesos exec "$NAME/$1" -- "${@:2}"; }
+back_up() { mesos volumes export "$NAME" "../$NAME.backup"; }
 project() { mesos "$1" "$NAME" ${REMOVE:+--destroy-volumes}; }
 "#;
 
@@ -200,6 +202,12 @@ volumes: {shared: }",
     Story {
         name: "stop and up",
         steps: &[Run("begin; project stop; up")],
+        end: "ok: first one, start 2, data kept",
+        ..USUAL
+    },
+    Story {
+        name: "a backup",
+        steps: &[Run("begin; back_up")],
         end: "ok: first one, start 2, data kept",
         ..USUAL
     },

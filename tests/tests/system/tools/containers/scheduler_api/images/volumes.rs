@@ -205,6 +205,10 @@ fn keep_files(shop: &Shop) {
         shop.write(name, "2");
     }
     fs::remove_file(shop.path("conf/gone")).unwrap();
+    let spared = shop.run("look", keys, look);
+    assert_has(&spared, "both:task gone:1 new:task own:2 theirs:task 2 ");
+    assert_has(&spared, "\"/conf/both\" stays as it is");
+    let keys = &keys.replace("keep: true", "keep: replace");
     assert_has(
         &shop.run("look", keys, look),
         "\"/conf/both\" has changed both",
