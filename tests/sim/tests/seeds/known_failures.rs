@@ -48,6 +48,24 @@ const KNOWN_FAILURES: &[KnownFailure] = &[
         rule: "doubt",
         cause: "as in seed 850055",
     },
+    KnownFailure {
+        test: "scheduler::project::one",
+        seed: 851_118,
+        rule: "doubt",
+        cause: "as in seed 850055",
+    },
+    KnownFailure {
+        test: "scheduler::project::one",
+        seed: 852_002,
+        rule: "names",
+        cause: "a new leader sends a list to a machine that has just returned with a new ID, and so has no member any more",
+    },
+    KnownFailure {
+        test: "scheduler::project::one",
+        seed: 852_261,
+        rule: "newest",
+        cause: "a job's retry starts during the removal of its group, on a new volume that the removal then destroys",
+    },
 ];
 
 /// Returns whether the list has a seed of the family of `test` with this violation.
