@@ -66,7 +66,24 @@ const KNOWN_FAILURES: &[KnownFailure] = &[
         rule: "newest",
         cause: "a job's retry starts during the removal of its group, on a new volume that the removal then destroys",
     },
+    without_digest(50),
+    without_digest(85),
+    without_digest(105),
+    without_digest(112),
+    without_digest(128),
+    without_digest(142),
+    without_digest(144),
+    without_digest(169),
 ];
+
+const fn without_digest(seed: u64) -> KnownFailure {
+    KnownFailure {
+        test: "scheduler::images::one",
+        seed,
+        rule: "images",
+        cause: "if a fault keeps the lookup from an answer, a first version runs without a digest instead of waiting",
+    }
+}
 
 /// Returns whether the list has a seed of the family of `test` with this violation.
 pub fn is_known(test: &str, seed: u64, violation: &str) -> bool {

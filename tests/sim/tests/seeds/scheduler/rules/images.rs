@@ -2,7 +2,6 @@
 //! container stay with its version and its machine.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use extensions::images::FilesId;
 
@@ -26,16 +25,10 @@ pub struct Images {
 impl Images {
     fn check(&mut self, launch: &Launch, truth: &Truth) -> Option<String> {
         let (task, program, image) = (&launch.task, launch.program, launch.image.as_ref()?);
-        if !image.contains('@') {
-            let excuses = [(
-                !truth.is_calm_since(Duration::ZERO),
-                "no agent may have answered",
-            )];
-            return truth
-                .violates("images", true, &excuses)
-                .then(|| format!("{task} runs {image}, which has no digest"));
-        }
         truth.count_judged("images");
+        if !image.contains('@') {
+            return Some(format!("{task} runs {image}, which has no digest"));
+        }
         let images = self.launched.entry(program).or_default();
         images.insert(image.clone());
         if image.starts_with(MISSING) || images.len() > self.definitions[&program] {

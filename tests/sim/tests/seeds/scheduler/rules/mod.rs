@@ -97,7 +97,7 @@ pub const CEILINGS_WITH_GROUP_VOLUMES: [Ceiling; 5] = [
 ];
 
 /// The same for the rules of services with images.
-pub const CEILINGS_WITH_IMAGES: [Ceiling; 2] = [("images", 2.0), ("written", 0.0)];
+pub const CEILINGS_WITH_IMAGES: [Ceiling; 2] = [("images", 0.0), ("written", 0.0)];
 
 /// The same for the rule of private networks.
 pub const CEILINGS_WITH_NETWORKS: [Ceiling; 1] = [("names", 5.0)];
