@@ -20,9 +20,9 @@ fn a_request_gets_its_response_whatever_the_askers_address() {
     let _before = talk.subscribe(asker, &pid);
     asker.power_off();
     asker.power_on();
-    ask(&format!("{}:7001", asker.ip));
-
+    // Without the firewall, the earlier subscription would reach the new client, which has the same pid.
     asker.ignore_new_connections();
+    ask(&format!("{}:7001", asker.ip));
     ask(&format!("{}:7002", asker.ip));
 }
 
