@@ -241,6 +241,7 @@ fn config(launch: ContainerLaunch) -> ContainerConfig {
         latest_link: Some(launch.latest_link),
         environment: launch.environment.into_iter().collect(),
         user: launch.user,
+        needs_personal_user: launch.needs_personal_user,
         task_data: launch.task_data,
         rules: ImageRules::of(labels),
         image_user: image_user(labels).map(str::to_owned),

@@ -226,6 +226,8 @@ pub struct ContainerConfig {
     pub environment: Vec<(String, String)>,
     /// The user who runs the command and owns the sandbox. `None` for the agent's user.
     pub user: Option<String>,
+    /// Whether `user` must be the account of a person, and not one of the system or of a team.
+    pub needs_personal_user: bool,
     /// The container's resources.
     pub resources: ContainerResources,
     /// The rules for its image and its volumes.

@@ -5,8 +5,14 @@ use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
+use extensions::hosted::check_user_name;
 use launch::Credentials;
 use nix::unistd::{Gid, Group, Uid, User, getgrouplist};
+
+/// The lowest ID of a person, as `UID_MIN` in the usual `/etc/login.defs`.
+const MIN_PERSONAL_UID: u32 = 1000;
+/// The ID of `nobody`, under any name.
+const NOBODY_UID: u32 = 65_534;
 
 /// The reason why a container can't run as a user.
 #[derive(Debug, thiserror::Error)]
@@ -28,6 +34,17 @@ pub enum UserError {
          start it with --no-switch_user to run everything as the agent's user"
     )]
     NotRoot(String),
+    /// A task that may run only as a person names another user.
+    #[error("cannot run as user '{user}', which is not a person's on this agent: {reason}")]
+    NotPersonal {
+        /// The user's name.
+        user: String,
+        /// The fact that rules it out.
+        reason: String,
+    },
+    /// A task that may run only as a person would run as the agent's user.
+    #[error("cannot run as a person's own user: this agent has --no-switch_user")]
+    NoSwitch,
     /// A user of an image is root under another name.
     #[error("the user '{0}' has the ID 0 in the image; name it 'root'")]
     HiddenRoot(String),
@@ -54,13 +71,7 @@ pub enum UserError {
 ///
 /// Fails if there is no such user, or if this process can't switch to it.
 pub(crate) fn credentials(name: &str) -> Result<Option<Credentials>, UserError> {
-    let failed = |reason| UserError::Lookup {
-        user: name.to_owned(),
-        reason,
-    };
-    let user = User::from_name(name)
-        .map_err(failed)?
-        .ok_or_else(|| UserError::Unknown(name.to_owned()))?;
+    let user = find(name)?;
     let own = Uid::effective();
     if user.uid == own {
         return Ok(None);
@@ -68,13 +79,60 @@ pub(crate) fn credentials(name: &str) -> Result<Option<Credentials>, UserError> 
     if !own.is_root() {
         return Err(UserError::NotRoot(name.to_owned()));
     }
-    let name = CString::new(name).map_err(|_| UserError::Unknown(name.to_owned()))?;
-    let groups = getgrouplist(&name, user.gid).map_err(failed)?;
-    Ok(Some(Credentials {
+    with_groups(name, &user).map(Some)
+}
+
+fn find(name: &str) -> Result<User, UserError> {
+    User::from_name(name)
+        .map_err(lookup_failed(name))?
+        .ok_or_else(|| UserError::Unknown(name.to_owned()))
+}
+
+fn with_groups(name: &str, user: &User) -> Result<Credentials, UserError> {
+    let text = CString::new(name).map_err(|_| UserError::Unknown(name.to_owned()))?;
+    let groups = getgrouplist(&text, user.gid).map_err(lookup_failed(name))?;
+    Ok(Credentials {
         uid: user.uid.as_raw(),
         gid: user.gid.as_raw(),
         groups: groups.into_iter().map(Gid::as_raw).collect(),
-    }))
+    })
+}
+
+fn lookup_failed(name: &str) -> impl FnOnce(nix::Error) -> UserError {
+    move |reason| UserError::Lookup {
+        user: name.to_owned(),
+        reason,
+    }
+}
+
+/// Checks that a user is a person's account on this machine. `None` stands for the agent's own user.
+pub(crate) fn check_personal(name: Option<&str>) -> Result<(), UserError> {
+    let name = name.ok_or(UserError::NoSwitch)?;
+    let user = find(name)?;
+    // Several names can have one ID.
+    let first = User::from_uid(user.uid).map_err(lookup_failed(name))?;
+    let mut names = [name]
+        .into_iter()
+        .chain(first.as_ref().map(|it| it.name.as_str()));
+    check_personal_ids(&with_groups(name, &user)?)
+        .and_then(|()| names.try_for_each(check_user_name))
+        .map_err(|reason| UserError::NotPersonal {
+            user: name.to_owned(),
+            reason,
+        })
+}
+
+fn check_personal_ids(user: &Credentials) -> Result<(), String> {
+    let uid = user.uid;
+    if uid < MIN_PERSONAL_UID {
+        Err(format!("its ID {uid} is below {MIN_PERSONAL_UID}"))
+    } else if uid == NOBODY_UID {
+        Err(format!("its ID {uid} is that of 'nobody'"))
+    } else if user.gid == 0 || user.groups.contains(&0) {
+        Err("it is in the group of root".to_owned())
+    } else {
+        Ok(())
+    }
 }
 
 /// Parses `uid` or `uid:gid`. Returns `None` for names, and if this process can't switch to another user.
@@ -136,6 +194,33 @@ mod tests {
             error.to_string(),
             "user 'no-such-user' does not exist on this agent"
         );
+    }
+
+    #[test]
+    fn no_user_of_the_system_is_personal() {
+        for name in ["root", "daemon", "nobody"] {
+            let checked = check_personal(Some(name));
+            assert!(
+                matches!(checked, Err(UserError::NotPersonal { .. })),
+                "{name}"
+            );
+        }
+        assert!(matches!(
+            check_personal(Some("no-such-user")),
+            Err(UserError::Unknown(_))
+        ));
+        assert!(matches!(check_personal(None), Err(UserError::NoSwitch)));
+        for (uid, gid, further, is_personal) in [
+            (1000, 100, 50, true),
+            (999, 1000, 1000, false),
+            (NOBODY_UID, 1000, 1000, false),
+            (1000, 0, 1000, false),
+            (1000, 1000, 0, false),
+        ] {
+            let groups = vec![further];
+            let checked = check_personal_ids(&Credentials { uid, gid, groups });
+            assert_eq!(checked.is_ok(), is_personal, "{uid} {gid} {further}");
+        }
     }
 
     #[test]

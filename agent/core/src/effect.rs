@@ -217,6 +217,8 @@ pub struct ContainerLaunch {
     pub limits: BTreeMap<String, f64>,
     /// User who runs the executor and owns the sandbox. `None` for the agent's own user.
     pub user: Option<String>,
+    /// Whether `user` must be the account of a person, and not one of the system or of a team.
+    pub needs_personal_user: bool,
     /// The sandbox, to be created with mode 0750.
     pub directory: PathBuf,
     /// Path of the symbolic link to the latest sandbox.

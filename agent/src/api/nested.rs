@@ -306,6 +306,7 @@ fn config(launch: NestedLaunch) -> ContainerConfig {
         image_user: None,
         image_settings: None,
         task_data: Vec::new(),
+        needs_personal_user: false,
         environment: Vec::new(),
         resources: ContainerResources::default(),
     }

@@ -91,6 +91,7 @@ impl Master {
     pub(crate) fn authorize_launch(
         &self,
         framework: &FrameworkInfo,
+        agent: &Agent,
         tasks: &[v1::TaskInfo],
         of_group: Option<&v1::ExecutorInfo>,
     ) -> Result<(), LaunchError> {
@@ -98,7 +99,7 @@ impl Master {
         if let Some(confinement) =
             Confinement::of(framework).filter(|_| self.config.team_frameworks)
         {
-            return confinement.check_launch(&self.config.acls, tasks, of_group);
+            return confinement.check_launch(&self.config.acls, agent.version(), tasks, of_group);
         }
         let of_tasks = tasks.iter().flat_map(commands_of);
         self.check_users(

@@ -166,6 +166,7 @@ impl Fixture {
             image_user: None,
             image_settings: None,
             task_data: Vec::new(),
+            needs_personal_user: false,
             latest_link: Some(self.path("runs/latest")),
             environment: Vec::new(),
             user: None,

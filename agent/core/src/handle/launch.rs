@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use extensions::hosted;
 use imbl::{OrdMap, Vector};
 use messages::protocol::AgentToMaster;
 use messages::{internal, v1};
@@ -241,6 +242,11 @@ impl Agent {
                 launch.work.tasks().iter().map(Into::into),
             ),
             user: user.clone(),
+            needs_personal_user: needs_personal_user(
+                framework_id,
+                &framework.info.user,
+                launch.work.tasks(),
+            ),
             directory: directory.clone(),
             latest_link: latest_link.clone(),
             environment,
@@ -426,6 +432,15 @@ fn executor_user<'a>(launch: &'a PendingLaunch, framework_user: &'a str) -> &'a 
     }
 }
 
+/// Returns whether a task of a confined framework names another user than the framework's. The master has checked
+/// only that name.
+fn needs_personal_user(id: &FrameworkId, framework_user: &str, tasks: &[v1::TaskInfo]) -> bool {
+    let mut users = tasks
+        .iter()
+        .filter_map(|it| it.command.as_ref()?.user.as_deref());
+    hosted::is_confined(id.as_str()) && users.any(|it| it != framework_user)
+}
+
 fn plan(executor: Option<&Executor>, launch: &PendingLaunch, framework_user: &str) -> Plan {
     use v1::task_status::Reason;
     let Some(executor) = executor else {
@@ -462,5 +477,27 @@ fn plan(executor: Option<&Executor>, launch: &PendingLaunch, framework_user: &st
             Reason::ExecutorTerminated,
             EXECUTOR_TERMINATED,
         )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::command_task;
+
+    #[test]
+    fn only_another_user_of_a_confined_framework_must_be_personal() {
+        let confined = "m-t0123456789abcdef-0001";
+        for (id, user, expected) in [
+            (confined, Some("ann"), true),
+            (confined, Some("team-shop"), false),
+            (confined, None, false),
+            ("m-0001", Some("root"), false),
+        ] {
+            let mut task = command_task("t", "true");
+            task.command.as_mut().unwrap().user = user.map(str::to_owned);
+            let needs = needs_personal_user(&FrameworkId::from(id), "team-shop", &[task]);
+            assert_eq!(needs, expected, "{id} {user:?}");
+        }
     }
 }

@@ -39,11 +39,12 @@ impl Master {
                 .iter()
                 .try_for_each(|it| acls.authorize(principal, action, Some(it)))
         };
+        let confinement = Confinement::new(info);
         let is_confined = seal_in_id(info).is_some()
+            || confinement.is_hosted()
             || TaskLogin::parse(info.principal()).is_some()
             || by_rules.is_err() && acls.teams_of(principal).is_some_and(|it| !it.is_empty());
         if is_enabled && is_confined {
-            let confinement = Confinement::new(info);
             let checked = confinement
                 .check_role(acls, roles.len())
                 .and_then(|()| confinement.check_description());
@@ -54,7 +55,7 @@ impl Master {
         by_rules.map(|()| None).map_err(|error| error.to_string())
     }
 
-    /// Takes new rules, and disconnects the frameworks of persons who have left their teams.
+    /// Takes new rules, and disconnects the confined frameworks that have lost their roles.
     pub(crate) fn acls_changed(&mut self, turn: &mut Turn<'_, '_>, acls: Arc<Acls>) {
         self.config.acls = acls;
         let frameworks = self.frameworks.view().registered().clone();
@@ -82,6 +83,9 @@ impl Master {
 
 impl Confinement<'_> {
     fn check_role(self, acls: &Acls, role_count: usize) -> Result<(), String> {
+        if self.is_hosted() {
+            return self.check_host(acls, role_count);
+        }
         let (principal, role) = (self.info.principal(), first_role(self.info));
         let own: Vec<String> = match TaskLogin::parse(principal) {
             Some(login) => vec![login.team.map_or_else(|| "*".to_owned(), teams::role)],
@@ -107,6 +111,17 @@ impl Confinement<'_> {
                 own.join("' or '")
             ))
         }
+    }
+
+    /// Checks that the rules allow the role and the user of a hosted framework, so that its request gains it nothing.
+    fn check_host(self, acls: &Acls, role_count: usize) -> Result<(), String> {
+        if role_count != 1 {
+            return Err(format!("{role_count} roles in a hosted framework"));
+        }
+        let may = |action, it| acls.authorize(self.info.principal.as_deref(), action, Some(it));
+        may(Action::RegisterFrameworks, first_role(self.info))
+            .and_then(|()| may(Action::RunTasks, &self.info.user))
+            .map_err(|error| format!("a hosted framework. {error}"))
     }
 
     fn check_description(self) -> Result<(), String> {

@@ -5,6 +5,9 @@
 //!
 //! The ID of a confined framework has a seal, which follows from its principal and its role. The seal keeps the framework
 //! confined whatever happens to the rules, and tells a new master whose ID it is before any agent has returned.
+//!
+//! A *hosted* framework is one that the rules allow, and that asks for the same bounds. The scheduler runs a team's
+//! batches in one, so that they gain nothing from the scheduler's own rights.
 
 mod admission;
 mod task_logins;
@@ -13,6 +16,7 @@ mod team_limits;
 #[cfg(test)]
 mod tests;
 
+use extensions::hosted;
 use messages::v1::FrameworkInfo;
 use model::acls::Acls;
 use model::teams::{self, TaskLogin};
@@ -23,15 +27,14 @@ pub(crate) use task_logins::TaskLogins;
 
 use crate::snapshot::Snapshot;
 
-/// The start of a seal. The hexadecimal digits of a hash follow.
-const SEAL_PREFIX: &str = "t";
-const SEAL_BYTES: usize = 8;
+/// The name in the task's login by whose rights a hosted framework is judged.
+const HOSTED_LOGIN: &str = "batches";
 
 /// The bounds of a confined framework.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Confinement<'a> {
     info: &'a FrameworkInfo,
-    /// `None` for the framework of a task outside of teams.
+    /// `None` outside of teams.
     team: Option<&'a str>,
 }
 
@@ -44,6 +47,11 @@ impl<'a> Confinement<'a> {
     fn new(info: &'a FrameworkInfo) -> Self {
         let team = teams::of_role(first_role(info));
         Self { info, team }
+    }
+
+    /// Returns whether the framework runs on behalf of others. Admission has checked that the rules allow it.
+    pub(crate) fn is_hosted(self) -> bool {
+        hosted::asks_for_confinement(self.info.labels.as_ref())
     }
 
     /// Returns whether a principal is a member of the framework's team.
@@ -60,8 +68,7 @@ impl<'a> Confinement<'a> {
             first_role(self.info),
             self.info.principal()
         ));
-        let digits = hash.iter().take(SEAL_BYTES).map(|it| format!("{it:02x}"));
-        format!("{SEAL_PREFIX}{}", digits.collect::<String>())
+        hosted::seal(&hash.into())
     }
 
     /// Checks that the name of a framework or task doesn't look like that of an instance, or of another team's service.
@@ -95,14 +102,22 @@ impl Snapshot {
     }
 }
 
+/// Returns the principal by which the rules judge a framework's operations and claims. A hosted framework has the
+/// rights of a task in its team, not those of its host.
+pub(crate) fn acting_principal(info: &FrameworkInfo) -> Option<String> {
+    match Confinement::of(info).filter(|it| it.is_hosted()) {
+        Some(Confinement { team, .. }) => {
+            let name = HOSTED_LOGIN;
+            Some(TaskLogin { team, name }.principal())
+        }
+        None => info.principal.clone(),
+    }
+}
+
 fn first_role(info: &FrameworkInfo) -> &str {
     info.roles.first().map_or(info.role(), String::as_str)
 }
 
-/// Returns the seal in an ID of the form `MASTER-SEAL-NUMBER`.
 fn seal_in_id(info: &FrameworkInfo) -> Option<&str> {
-    let part = info.id.as_ref()?.value.rsplit('-').nth(1)?;
-    let digits = part.strip_prefix(SEAL_PREFIX)?;
-    (digits.len() == 2 * SEAL_BYTES && digits.bytes().all(|it| it.is_ascii_hexdigit()))
-        .then_some(part)
+    hosted::seal_in(&info.id.as_ref()?.value)
 }

@@ -1,5 +1,7 @@
 //! The tasks that a confined framework may launch. They get no more than the scheduler gives a team's services.
 
+use extensions::hosted::{self, OWNER_LABEL};
+use extensions::{Extension, results};
 use messages::v1::container_info::Type as ContainerType;
 use messages::v1::volume::source::Type as SourceType;
 use messages::v1::{ContainerInfo, ExecutorInfo, Resource, TaskInfo, Volume, executor_info};
@@ -18,11 +20,15 @@ use crate::checks::{LaunchError, commands_of};
 const MIN_MEGABYTES: f64 = 32.0;
 const MIN_CPUS: f64 = 0.001;
 
+/// The labels that only the tasks of a hosted framework may have.
+const HOSTED_LABELS: [&str; 2] = [OWNER_LABEL, results::LABEL];
+
 impl Confinement<'_> {
     /// Checks a single task, or the tasks of a group with their executor. Their resources must be valid.
     pub(crate) fn check_launch(
         self,
         acls: &Acls,
+        agent_release: &str,
         tasks: &[TaskInfo],
         of_group: Option<&ExecutorInfo>,
     ) -> Result<(), LaunchError> {
@@ -30,9 +36,10 @@ impl Confinement<'_> {
         executors
             .try_for_each(|it| self.check_executor(it))
             .and_then(|()| {
-                tasks
-                    .iter()
-                    .try_for_each(|it| self.check_task(acls, it, of_group.is_some()))
+                tasks.iter().try_for_each(|task| {
+                    self.check_user(acls, agent_release, task, of_group.is_some())?;
+                    self.check_task(acls, task, of_group.is_some())
+                })
             })
             .map_err(|forbidden| LaunchError::Forbidden(self.refusal(&forbidden)))
     }
@@ -58,13 +65,11 @@ impl Confinement<'_> {
         if TaskName::in_workload("", &task.task_id.value).is_some() || task.discovery.is_some() {
             return Err("a task ID in the form of the scheduler's, or discovery".to_owned());
         }
-        if task
-            .labels
-            .iter()
-            .flat_map(|it| &it.labels)
-            .any(|it| it.key == LOGIN_LABEL)
-        {
-            return Err(format!("the label '{LOGIN_LABEL}'"));
+        let is_refused =
+            |key: &str| key == LOGIN_LABEL || HOSTED_LABELS.contains(&key) && !self.is_hosted();
+        let mut labels = task.labels.iter().flat_map(|it| &it.labels);
+        if let Some(label) = labels.find(|it| is_refused(&it.key)) {
+            return Err(format!("the label '{}'", label.key));
         }
         self.check_name(&task.name)?;
         self.check_commands(task)?;
@@ -75,10 +80,49 @@ impl Confinement<'_> {
             .try_for_each(|it| check_container(it, &task.resources, is_nested))
     }
 
+    /// Checks that a task runs as the framework's user, or as the Unix user of the person who has asked for it.
+    fn check_user(
+        self,
+        acls: &Acls,
+        agent_release: &str,
+        task: &TaskInfo,
+        is_nested: bool,
+    ) -> Result<(), String> {
+        let own = &self.info.user;
+        let Some(user) = named_user(task).filter(|it| *it != own) else {
+            return Ok(());
+        };
+        let principal = self.info.principal();
+        let owner = hosted::owner(task.labels.as_ref()).filter(|_| self.is_hosted());
+        let person = owner.unwrap_or(principal);
+        // A host could name any owner, so it must have the right to that user itself.
+        let of_host =
+            || acls.authorize(self.info.principal.as_deref(), Action::RunTasks, Some(user));
+        let has_image = task.container.iter().any(|it| {
+            it.r#type() != ContainerType::Mesos || it.mesos.iter().any(|it| it.image.is_some())
+        });
+        let reason = if !hosted::may_run_as(acls, person, user) {
+            let advice = hosted::run_as_advice(&format!("{person:.100}"), user);
+            format!(". Use '{own}'. {advice}")
+        } else if let Some(error) = owner.and_then(|_| of_host().err()) {
+            format!(". {error}")
+        } else if has_image || is_nested {
+            // An image has its own users, and the executor of a group may run as the whole team's.
+            " with an image, or in a group of tasks".to_owned()
+        } else if !Extension::PersonalUsers.is_in(agent_release) {
+            let since = Extension::PersonalUsers.since();
+            format!(" on an agent of a release before {since}. Upgrade that agent")
+        } else {
+            return Ok(());
+        };
+        Err(format!("the user '{user:.100}'{reason}"))
+    }
+
     fn check_commands(self, task: &TaskInfo) -> Result<(), String> {
         let (own, labels) = (&self.info.user, task.labels.as_ref());
         for command in commands_of(task) {
-            if let Some(user) = command.user.as_ref().filter(|it| *it != own) {
+            let is_other = |it: &&String| *it != own && Some(*it) != named_user(task);
+            if let Some(user) = command.user.as_ref().filter(is_other) {
                 return Err(format!("the user '{user:.100}'. Use '{own}'"));
             }
             // The agent would look the name up in the image, which can give it the number of any user of the host.
@@ -128,6 +172,10 @@ impl Confinement<'_> {
         let allowed = allowed.map_err(|error| error.for_want_of(Action::UseLimits));
         allowed.map_err(|error| format!("limits above its requests{}", error.advice()))
     }
+}
+
+fn named_user(task: &TaskInfo) -> Option<&String> {
+    task.command.as_ref()?.user.as_ref()
 }
 
 /// Returns the amount of a resource as quota counts it, with each part rounded.

@@ -13,6 +13,9 @@ use crate::registry::Registry;
 use crate::testing::*;
 use crate::{Config, Effect, Input, OperatorCall};
 
+mod hosted_frameworks;
+mod personal_users;
+
 const RESOURCES: &str = "cpus:4;mem:1024;disk:1024;ports:[31000-31009]";
 const NIGHTLY: &str = "tasks/teams/shop/nightly";
 
@@ -65,6 +68,13 @@ fn info(principal: &str, fields: Value) -> FrameworkInfo {
     messages::json::from_json(changed(usual, fields).to_string().as_bytes()).unwrap()
 }
 
+/// Returns a framework of the team `shop` that asks for its confinement, unless `fields` say otherwise.
+fn hosted_info(principal: &str, fields: Value) -> FrameworkInfo {
+    let mut info = info(principal, changed(json!({"name": "shop/batches"}), fields));
+    hosted::ask_for_confinement(&mut info.labels);
+    info
+}
+
 /// Subscribes, and returns the refusal, or an empty text.
 fn subscribe(world: &mut World, info: FrameworkInfo) -> String {
     let (_, effects) = world.subscribe_with(info);
@@ -82,6 +92,19 @@ fn requests(cpus: f64, mem: f64) -> Value {
     let scalar =
         |(name, value)| json!({"name": name, "type": "SCALAR", "scalar": {"value": value}});
     json!({"resources": ([("cpus", cpus), ("mem", mem), ("disk", 10.0)].map(scalar))})
+}
+
+fn offer_all(world: &mut World, framework: &FrameworkId, agent: &AgentId, role: Role) -> v1::Offer {
+    let offers = vec![Offered {
+        framework_id: framework.clone(),
+        agent_id: agent.clone(),
+        resources: resources_of(RESOURCES).allocated(&role),
+        role,
+    }];
+    let effects = world.handle(Input::Offers(Offers { offers }));
+    events(&effects)
+        .find_map(|it| it.offers.clone()?.offers.pop())
+        .unwrap()
 }
 
 /// A framework that has tried to launch the task `t`.
@@ -108,17 +131,7 @@ fn attempt_in(
 ) -> Attempt {
     let role = Role::parse(first_role(&info)).unwrap();
     let (framework, _) = world.framework_with(info);
-    let offers = vec![Offered {
-        framework_id: framework.clone(),
-        agent_id: agent.clone(),
-        resources: resources_of(RESOURCES).allocated(&role),
-        role,
-    }];
-    let effects = world.handle(Input::Offers(Offers { offers }));
-    let offer = &events(&effects)
-        .find_map(|it| it.offers.as_ref())
-        .unwrap()
-        .offers[0];
+    let offer = offer_all(&mut world, &framework, &agent, role);
     let complete = |usual, fields| changed(changed(usual, requests(1.0, 32.0)), fields);
     let task = complete(
         json!({"name": "t", "task_id": {"value": "t"}, "agent_id": {"value": agent.as_str()}, "command": {"value": "true"}}),
@@ -132,7 +145,7 @@ fn attempt_in(
         None => json!({"type": "LAUNCH", "launch": {"task_infos": [task]}}),
     };
     let operation = messages::json::from_json(operation.to_string().as_bytes()).unwrap();
-    let effects = world.accept(&framework, &[offer], vec![operation]);
+    let effects = world.accept(&framework, &[&offer], vec![operation]);
     let mut refusal = String::new();
     for status in statuses(&effects) {
         assert!(
@@ -317,7 +330,12 @@ fn her_tasks_get_no_more_than_her_services() {
         (label("mesos.login", "a"), "the label"),
     ] {
         for executor in [None, Some(json!({}))] {
-            assert_says(&attempt(eve(), fields.clone(), executor).refusal, words);
+            for framework in [eve(), hosted_info("scheduler", json!({}))] {
+                assert_says(
+                    &attempt(framework, fields.clone(), executor.clone()).refusal,
+                    words,
+                );
+            }
         }
     }
     for (executor, words) in [

@@ -14,6 +14,7 @@ use tracing::info;
 
 use crate::allocator::UpdateUrgentNeeds;
 use crate::claims::{Decisions, Planner};
+use crate::confinement::acting_principal;
 use crate::effect::DriverDetail;
 use crate::events;
 use crate::frameworks::Framework;
@@ -109,11 +110,13 @@ impl Master {
     }
 
     /// Checks the right to go before fair shares. A principal that may reserve resources can keep them from others anyway.
-    pub(super) fn may_claim(&self, framework: &Framework, role: &Role) -> Result<(), Unauthorized> {
-        let principal = framework.info().principal.as_deref();
-        self.config
-            .acls
-            .authorize(principal, Action::ReserveResources, Some(role.as_str()))
+    pub(crate) fn may_claim(&self, framework: &Framework, role: &Role) -> Result<(), Unauthorized> {
+        let principal = acting_principal(framework.info());
+        self.config.acls.authorize(
+            principal.as_deref(),
+            Action::ReserveResources,
+            Some(role.as_str()),
+        )
     }
 
     fn carry_out_claims(

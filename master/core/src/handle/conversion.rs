@@ -25,6 +25,7 @@ use super::accept::Acceptance;
 use super::launch::resources_to_old_form;
 use crate::agents::Agent;
 use crate::allocator::messages::UpdateAgent;
+use crate::confinement::acting_principal;
 use crate::connection::{Connection, Outcome};
 use crate::effect::DriverDetail;
 use crate::events;
@@ -241,7 +242,9 @@ impl Master {
         let framework = request.framework.map(Framework::id);
         let conversion = Conversion::of(operation);
         let conversion = conversion.map_err(|error| Refusal::Invalid(error.to_string()))?;
-        operation_checks::authorize(&self.config.acls, principal, operation, &conversion)?;
+        let acting = request.framework.and_then(|it| acting_principal(it.info()));
+        let judged = acting.as_deref().or(principal);
+        operation_checks::authorize(&self.config.acls, judged, operation, &conversion)?;
         // The operation would be lost, and undone when the agent returns.
         if !agent.is_connected() {
             let why = format!("Agent {} is disconnected", describe(agent));

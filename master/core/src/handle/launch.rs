@@ -84,7 +84,7 @@ impl Master {
         else {
             return Err(LaunchError::Invalid("Agent removed".to_owned()));
         };
-        self.authorize_launch(framework.info(), std::slice::from_ref(task), None)?;
+        self.authorize_launch(framework.info(), agent, std::slice::from_ref(task), None)?;
         complete_task(task, role, framework_id.as_str());
         let available = pool.available();
         let launch = checks::Launch {

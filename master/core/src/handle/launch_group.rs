@@ -87,7 +87,7 @@ impl Master {
         Resources::from_proto(&executor.resources)
             .and_then(|_| checks::resources_of(&group.tasks))
             .map_err(|error| error.to_string())?;
-        self.authorize_launch(framework.info(), &group.tasks, Some(&executor))?;
+        self.authorize_launch(framework.info(), agent, &group.tasks, Some(&executor))?;
         allocate(&mut executor.resources, role);
         copies.take(binary::size_in_memory(&executor).saturating_mul(group.tasks.len()))?;
         for task in &mut group.tasks {

@@ -70,7 +70,10 @@ impl Master {
             }
         };
         let acls = &self.config.acls;
+        // A hosted framework has the batches of all members.
+        let is_kill = matches!(call, OperatorCall::KillTask(_));
         let confinement = framework.and_then(Confinement::of);
+        let confinement = confinement.filter(|it| is_kill || !it.is_hosted());
         if !confinement.is_some_and(|it| it.has_member(acls, principal)) {
             acls.authorize(principal, action, framework.map(|it| it.principal()))?;
         }

@@ -124,6 +124,7 @@ fn config(work: &Path) -> ContainerConfig {
         image_user: None,
         image_settings: None,
         task_data: Vec::new(),
+        needs_personal_user: false,
         latest_link: None,
         environment: Vec::new(),
         user: None,

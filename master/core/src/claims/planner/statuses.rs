@@ -11,6 +11,7 @@ use super::{Planner, Request};
 use crate::agents::Agent;
 use crate::claims::keeps_places;
 use crate::claims::room::claimable;
+use crate::confinement::acting_principal;
 use crate::frameworks::Framework;
 
 /// Maximum number of frameworks that a message names, and of characters in each name.
@@ -114,9 +115,8 @@ impl Planner<'_> {
 
     /// Lists those of some frameworks that the claimant may see.
     fn names<'b>(&self, ids: impl Iterator<Item = &'b FrameworkId>) -> String {
-        let viewer = self
-            .master
-            .viewer(self.framework.info().principal.as_deref());
+        let principal = acting_principal(self.framework.info());
+        let viewer = self.master.viewer(principal.as_deref());
         let infos = ids
             .filter_map(|it| self.master.frameworks.get(it))
             .map(|it| it.info());

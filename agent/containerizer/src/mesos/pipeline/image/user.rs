@@ -41,6 +41,9 @@ impl Pipeline {
     pub(in crate::mesos::pipeline) fn find_owner(
         &mut self,
     ) -> Result<Option<Credentials>, UserError> {
+        if self.config.needs_personal_user {
+            user::check_personal(self.config.user.as_deref())?;
+        }
         let Some(name) = self.config.user.clone() else {
             return Ok(None);
         };
