@@ -9,12 +9,14 @@ use crate::protocol::Grant;
 use crate::teams::{PROXY_USER, Teams, id, role, rules, user};
 
 /// Returns the files for the daemons' flags. The rules come first, so that they hold once the scheduler has a role.
-pub(crate) fn files(Grant { teams, acts_as, .. }: &Grant) -> [File; 3] {
+pub(crate) fn files(grant: &Grant) -> [File; 3] {
+    let teams = &grant.teams;
+    let rules = rules(teams, &grant.acts_as, &grant.unix_users);
     let by_group = |value: fn(&str) -> String| {
         Vec::from_iter(teams.keys().map(|team| format!("{team}={}", value(team)))).join(",")
     };
     [
-        File::secret(kept("team_acls"), format!("{:#}", rules(teams, acts_as))),
+        File::secret(kept("team_acls"), format!("{rules:#}")),
         File::secret(kept("group_users"), by_group(user)),
         File::secret(kept("group_roles"), by_group(role)),
     ]
@@ -82,7 +84,7 @@ mod tests {
             vec![principal("shop", "eve"), reader("blog", "eve")],
         )]
         .into();
-        acls.prepend(serde_json::from_value(rules(&teams, &acts_as)).unwrap());
+        acls.prepend(serde_json::from_value(rules(&teams, &acts_as, &[].into())).unwrap());
         assert!(acls.doubts().is_empty(), "{:?}", acls.doubts());
         for (principal, action, object, is_allowed) in [
             ("teams/shop/ann", Action::ChangeGroups, "shop", true),
@@ -136,6 +138,10 @@ mod tests {
             ("eve", Action::ChangeGroups, "blog", false),
             ("eve", Action::AttachContainersInput, "team-blog", false),
             ("scheduler", Action::CreateVolumes, "teams/shop", true),
+            ("scheduler", Action::RegisterFrameworks, "teams/shop", true),
+            ("scheduler", Action::RegisterFrameworks, "*", true),
+            ("scheduler", Action::RunTasks, "team-shop", true),
+            ("scheduler", Action::ViewRoles, "teams/shop", true),
             ("admin", Action::UseServices, "blog", true),
             ("reader", Action::ViewTasks, "team-blog", true),
         ] {

@@ -44,6 +44,17 @@ enum LoginsCommand {
         /// The login.
         name: String,
     },
+    /// Lets the commands of a person's batches run as her own Unix user, with `--user`.
+    UnixUser {
+        /// The login.
+        name: String,
+        /// The Unix user, which must exist on the agents. It can't be root or a system's user.
+        #[arg(required_unless_present = "remove")]
+        user: Option<String>,
+        /// Takes the right back. Commands that run go on.
+        #[arg(long, conflicts_with = "user")]
+        remove: bool,
+    },
     AddFramework(AddFramework),
     /// Removes the login of a person, a program or a framework, and revokes its certificate.
     Remove {
@@ -145,6 +156,7 @@ impl Logins {
                 print_text(&format!("{}\n", password.secret.expose()))
             }
             Some(LoginsCommand::Reset { name }) => reset(name).await,
+            Some(LoginsCommand::UnixUser { name, user, .. }) => set_unix_user(name, user).await,
             Some(LoginsCommand::AddFramework(command)) => command.run().await,
             Some(LoginsCommand::Remove { name }) => remove(name).await,
         }
@@ -193,12 +205,26 @@ async fn reset(principal: String) -> Result<(), Box<dyn Error>> {
     ))
 }
 
+async fn set_unix_user(principal: String, user: Option<String>) -> Result<(), Box<dyn Error>> {
+    let result = match &user {
+        Some(user) => format!("{principal} may run commands with --user={user}."),
+        None => format!("{principal} no longer has a Unix user."),
+    };
+    operate::<()>(Request::SetUnixUser { principal, user }).await?;
+    print_hint(&format!("{result} {}\n", await_applied().await))
+}
+
 fn list(listing: &Listing) -> Result<(), Box<dyn Error>> {
     let rows = listing.logins.iter().map(|(name, time)| {
         let [kind, rights] = listing
             .people
             .get(name)
             .map_or_else(|| ["-", "-"].map(str::to_owned), describe);
+        let rights = match listing.unix_users.get(name) {
+            Some(user) if rights == "-" => format!("Unix user {user}"),
+            Some(user) => format!("{rights}, Unix user {user}"),
+            None => rights,
+        };
         [name.clone(), setup::date(*time), kind, rights]
     });
     print_text(&table(

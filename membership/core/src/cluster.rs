@@ -115,6 +115,7 @@ impl Cluster {
                 .iter()
                 .map(|(name, it)| (name.clone(), it.acts_as(name)))
                 .collect(),
+            unix_users: roster.unix_users(),
             defaults: roster.defaults.clone(),
             refresh_seconds: Some(self.refresh_seconds()),
             receipt: Receipt {

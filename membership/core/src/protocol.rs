@@ -232,6 +232,13 @@ pub enum Request {
         /// Her rights afterwards.
         access: Option<TeamAccess>,
     },
+    /// Lets the commands of a login run as a Unix user, or ends that. Returns `null`.
+    SetUnixUser {
+        /// The name of the login.
+        principal: String,
+        /// Its Unix user afterwards.
+        user: Option<String>,
+    },
     /// Stores the [hash](crate::people::hash_password) of the caller's password for the pages. Returns `null`.
     SetPassword(Secret),
     /// Adds a name to the servers' certificates, or takes it out. Returns all their further names.
@@ -267,6 +274,9 @@ pub struct Grant {
     /// The principals as which each person acts. Earlier releases send none.
     #[serde(default)]
     pub acts_as: BTreeMap<String, Vec<String>>,
+    /// The Unix users of logins, by principal. Earlier releases send none.
+    #[serde(default)]
+    pub unix_users: BTreeMap<String, String>,
     /// The cluster's defaults. Earlier releases send none.
     #[serde(default)]
     pub defaults: Adopted,
@@ -385,6 +395,9 @@ pub struct Listing {
     /// The owners of those logins that are a person's or a program's. Earlier releases send none.
     #[serde(default)]
     pub people: BTreeMap<String, ListedPerson>,
+    /// The Unix users of logins, by principal. Earlier releases send none.
+    #[serde(default)]
+    pub unix_users: BTreeMap<String, String>,
     /// The cluster's defaults. Earlier releases send none.
     #[serde(default)]
     pub defaults: Adopted,

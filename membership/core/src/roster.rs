@@ -22,8 +22,10 @@ use crate::teams::{Right, Teams};
 pub const FORMAT_WITH_TEAMS: u32 = 2;
 /// Version that adds persons, passwords, names and defaults.
 const FORMAT_WITH_PEOPLE: u32 = 3;
-/// The latest version. It adds revisions and tokens.
-pub const FORMAT: u32 = 4;
+/// Version that adds revisions and tokens.
+pub const FORMAT_WITH_REVISIONS: u32 = 4;
+/// The latest version. It adds the Unix users of logins.
+pub const FORMAT: u32 = 5;
 
 /// The login that may do everything.
 pub const ADMIN: &str = "admin";
@@ -125,6 +127,9 @@ pub struct Roster {
     /// The tokens by their IDs. An entry without a value records a revocation.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub tokens: Table<IssuedToken>,
+    /// The Unix users as which the commands of logins may run, by principal.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unix_users: Table<String>,
 }
 
 impl Roster {
@@ -190,8 +195,10 @@ impl Roster {
 
     /// Returns the earliest version of the cluster's file that can hold this roster.
     pub fn format(&self) -> u32 {
-        if self.revision > 0 || !self.tokens.is_empty() {
+        if !self.unix_users.is_empty() {
             FORMAT
+        } else if self.revision > 0 || !self.tokens.is_empty() {
+            FORMAT_WITH_REVISIONS
         } else if !(self.people.is_empty()
             && self.memberships.is_empty()
             && self.passwords.is_empty()
@@ -218,6 +225,13 @@ impl Roster {
             ))
         });
         listed.collect()
+    }
+
+    /// Returns the Unix users of the logins that have one.
+    pub fn unix_users(&self) -> BTreeMap<String, String> {
+        let all = self.unix_users.iter();
+        all.filter_map(|(principal, it)| Some((principal.clone(), it.value.clone()?)))
+            .collect()
     }
 
     /// Returns the rights of a login in the whole cluster.
@@ -271,9 +285,15 @@ impl Roster {
         }
     }
 
-    /// Returns the change that sets or removes a login.
+    /// Returns the change that sets or removes a login. The next login of a removed one's name has no Unix user.
     pub fn with_login(&self, name: &str, login: Option<Login>, now: Duration) -> Self {
+        let unix_users = if login.is_none() && self.unix_users.contains_key(name) {
+            change_of(&self.unix_users, name, None, now)
+        } else {
+            Table::new()
+        };
         Self {
+            unix_users,
             logins: change_of(&self.logins, name, login, now),
             ..Self::default()
         }
@@ -301,6 +321,7 @@ impl Roster {
         set(&mut self.passwords, revision);
         set(&mut self.names, revision);
         set(&mut self.tokens, revision);
+        set(&mut self.unix_users, revision);
     }
 
     /// Adds what another roster knows. Returns whether that has changed this one.
@@ -337,6 +358,12 @@ impl Roster {
         );
         has_changed |= merge(&mut self.names, other.names, |_| None, &mut self.revoked);
         has_changed |= merge(&mut self.tokens, other.tokens, |_| None, &mut self.revoked);
+        has_changed |= merge(
+            &mut self.unix_users,
+            other.unix_users,
+            |_| None,
+            &mut self.revoked,
+        );
         has_changed |= other.revision > self.revision;
         self.revision = self.revision.max(other.revision);
         has_changed |= !other.defaults.is_subset(&self.defaults);

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use extensions::hosted::user_grant;
 use model::acls::{Acls, Action, PORT_PREFIX, PUBLISH_PORTS, TEAM_PREFIX};
 use model::host_secret::hash;
 use model::teams::TaskLogin;
@@ -125,7 +126,11 @@ fn rule(action: Action, principals: Value, objects: Value) -> Value {
 }
 
 /// Returns the content of `--team_acls`.
-pub fn rules(teams: &Teams, acts_as: &BTreeMap<String, Vec<String>>) -> Value {
+pub fn rules(
+    teams: &Teams,
+    acts_as: &BTreeMap<String, Vec<String>>,
+    unix_users: &BTreeMap<String, String>,
+) -> Value {
     let mut all = BTreeMap::<String, Vec<Value>>::new();
     let mut add = |action: Action, principals, objects| {
         let rules = all.entry(action.to_string()).or_default();
@@ -189,6 +194,12 @@ pub fn rules(teams: &Teams, acts_as: &BTreeMap<String, Vec<String>>) -> Value {
             );
         }
     }
+    // These come first, because an administrator's rule for all objects would hide them.
+    for (principal, user) in unix_users {
+        let action = Action::DeployPrivileged;
+        let grant = rule(action, listed([principal]), listed([user_grant(user)]));
+        all.entry(action.to_string()).or_default().insert(0, grant);
+    }
     let all = all
         .into_iter()
         .map(|(action, rules)| (action, rules.into()));
@@ -204,6 +215,9 @@ pub fn id(team: &str) -> u32 {
 
 #[cfg(test)]
 mod tests {
+    use extensions::hosted::may_run_as;
+    use model::acls::Owner;
+
     use super::*;
 
     fn right(action: &str, object: Option<&str>) -> Right {
@@ -214,6 +228,47 @@ mod tests {
     #[test]
     fn later_releases_give_a_team_the_same_id() {
         assert_eq!(id("shop"), 2_075_025_107);
+    }
+
+    #[test]
+    fn a_unix_user_is_for_the_commands_of_one_login() {
+        let teams = [("shop".to_owned(), [right(PUBLISH_PORTS, Some("80"))].into())].into();
+        let acts_as = [
+            ("ann", "teams/shop/ann"),
+            ("bob", "teams/shop/bob"),
+            ("ida", ADMIN),
+        ];
+        let acts_as = acts_as.map(|(name, alias)| (name.to_owned(), vec![alias.to_owned()]));
+        let users = ["ann", "ida"].map(|it| (it.to_owned(), it.to_owned()));
+        let mut acls: Acls = serde_json::from_value(json!({"permissive": false})).unwrap();
+        acls.prepend(
+            serde_json::from_value(rules(&teams, &acts_as.into(), &users.into())).unwrap(),
+        );
+        assert!(acls.doubts().is_empty(), "{:?}", acls.doubts());
+        for (principal, user, is_allowed) in [
+            ("ann", "ann", true),
+            ("ida", "ida", true),
+            ("bob", "ann", false),
+            ("ida", "ann", false),
+        ] {
+            assert_eq!(
+                may_run_as(&acls, principal, user),
+                is_allowed,
+                "{principal} {user}"
+            );
+        }
+        let task = Owner {
+            user: "ann",
+            role: Some("teams/shop"),
+        };
+        let may = |principal, action| acls.authorize_owned(Some(principal), action, task).is_ok();
+        assert!(TO_LOOK.into_iter().all(|it| may("bob", it)));
+        assert!(
+            !ON_USER
+                .into_iter()
+                .any(|it| may("bob", it) || may("ann", it))
+        );
+        assert!(!may("ann", Action::RunTasks));
     }
 
     #[test]

@@ -20,7 +20,7 @@ use super::reports::Reports;
 use crate::authority::Member;
 use crate::cluster::Cluster;
 use crate::protocol::{Call, Password, Refusal, Request};
-use crate::roster::{FORMAT, FORMAT_WITH_TEAMS, Roster};
+use crate::roster::{FORMAT_WITH_REVISIONS, FORMAT_WITH_TEAMS, Roster};
 
 /// Maximum number of entries in the roster, including removed and revoked ones.
 const MAX_ENTRIES: usize = 100_000;
@@ -196,7 +196,10 @@ impl<'a> Handler<'a> {
     fn commit(&mut self, mut change: Roster) -> Result<(), Refusal> {
         self.check_format(change.format())?;
         // Earlier releases order entries by their times alone, and so must all servers until the last one is upgraded.
-        if let Some(revision) = self.revision.filter(|_| self.check_format(FORMAT).is_ok()) {
+        if let Some(revision) = self
+            .revision
+            .filter(|_| self.check_format(FORMAT_WITH_REVISIONS).is_ok())
+        {
             change.set_revision(revision);
         }
         self.write(change);

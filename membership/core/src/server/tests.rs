@@ -8,7 +8,7 @@ use super::*;
 use crate::authority::{Authority, DAY, new_key};
 use crate::people::{Rank, TeamAccess};
 use crate::protocol::{Grant, JoinResponse, MachineProof, Password, Request};
-use crate::roster::Roster;
+use crate::roster::{FORMAT_WITH_REVISIONS, Roster};
 use crate::secret::Secret;
 use crate::token::{Ticket, TokenKind};
 
@@ -434,7 +434,7 @@ fn a_member_logs_in_with_its_token_until_it_is_removed() {
     assert!(forged.unwrap_err().contains("did not make"));
     assert_eq!(
         json(&**server.servers[0].replica.cluster())["version"],
-        FORMAT
+        FORMAT_WITH_REVISIONS
     );
 
     server.now += MINUTE;
@@ -500,4 +500,57 @@ fn the_first_person_waits_for_all_servers_and_takes_her_teams_with_her() {
     ask(&mut server, "admin", Request::RemoveLogin("ann".to_owned())).unwrap();
     ask(&mut server, "admin", add(None)).unwrap();
     assert!(server.roster().teams_of("ann").is_empty());
+}
+
+#[test]
+fn a_unix_user_needs_the_latest_format_and_ends_with_its_login() {
+    let mut server = Fixture::complete();
+    let ask = |server: &mut Fixture, principal: &str, request| {
+        let (principal, secret) = (principal.to_owned(), server.secret(principal));
+        server.call::<Value>(
+            9,
+            Call::Operate {
+                principal,
+                secret,
+                request,
+            },
+        )
+    };
+    let add = || Request::AddPerson {
+        name: "ann".to_owned(),
+        rank: None,
+        is_program: false,
+        secret: Secret::random(),
+    };
+    let set = |principal: &str, user: Option<&str>| Request::SetUnixUser {
+        principal: principal.to_owned(),
+        user: user.map(str::to_owned),
+    };
+    ask(&mut server, "admin", add()).unwrap();
+    for (caller, request, words) in [
+        ("ann", set("ann", Some("ann")), "administrators"),
+        ("admin", set("bob", Some("bob")), "no login"),
+        (
+            "admin",
+            set("scheduler", Some("ann")),
+            "not the login of a person",
+        ),
+        ("admin", set("ann", Some("root")), "belongs to the system"),
+        ("admin", set("ann", Some("0")), "not a number"),
+        ("admin", set("ann", None), "has no Unix user"),
+    ] {
+        let refusal = ask(&mut server, caller, request).unwrap_err();
+        assert!(refusal.contains(words), "{refusal}");
+    }
+    assert_eq!(server.roster().format(), FORMAT_WITH_REVISIONS);
+
+    ask(&mut server, "admin", set("ann", Some("asmith"))).unwrap();
+    server.tick();
+    for roster in server.servers.iter().map(|it| it.replica.roster()) {
+        assert_eq!(roster.unix_users()["ann"], "asmith");
+        assert_eq!(roster.format(), FORMAT);
+    }
+    ask(&mut server, "admin", Request::RemoveLogin("ann".to_owned())).unwrap();
+    ask(&mut server, "admin", add()).unwrap();
+    assert!(server.roster().unix_users().is_empty());
 }

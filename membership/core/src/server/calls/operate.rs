@@ -139,6 +139,7 @@ impl Handler<'_> {
             Request::SetMembership { team, name, access } => {
                 self.set_membership(&team, &name, access, now)
             }
+            Request::SetUnixUser { principal, user } => self.set_unix_user(&principal, user, now),
             Request::SetPassword(hash) => self.set_password(&principal, hash, now),
             Request::SetName { name, is_certified } => self.set_name(&name, is_certified, now),
             Request::Adopt(name) => self.adopt(name),
@@ -171,6 +172,7 @@ impl Handler<'_> {
             machines,
             teams: roster.teams(),
             people: roster.people(),
+            unix_users: roster.unix_users(),
             defaults: roster.defaults.clone(),
             logins: logins
                 .map(|(name, it)| (name.clone(), it.seconds()))

@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
+use extensions::hosted::check_user_name;
 use serde_json::Value;
 
 use super::operate::check_secret;
 use super::teams::check_member_name;
 use super::{Handler, Refusal, json, refuse};
 use crate::people::{Person, Rank, TeamAccess};
+use crate::protocol::FRAMEWORK_PREFIX;
 use crate::roster::LOCAL_LOGIN;
 use crate::roster::{ADMIN, Login, READER, Roster, SCHEDULER, change_of, find};
 use crate::secret::Secret;
@@ -94,6 +96,33 @@ impl Handler<'_> {
             change.merge(self.with_new_team(team, now)?);
         }
         self.commit(change).map(json)
+    }
+
+    pub(super) fn set_unix_user(
+        &mut self,
+        principal: &str,
+        user: Option<String>,
+        now: Duration,
+    ) -> Result<Value, Refusal> {
+        self.password(principal)?;
+        if [READER, SCHEDULER].contains(&principal) || principal.starts_with(FRAMEWORK_PREFIX) {
+            return refuse(
+                400,
+                format!("'{principal}' is not the login of a person or a program."),
+            );
+        }
+        let all = &self.roster().unix_users;
+        match &user {
+            Some(user) => check_user_name(user).or_else(|reason| refuse(400, reason + "."))?,
+            None if all.contains_key(principal) => {}
+            None => return refuse(404, format!("'{principal}' has no Unix user.")),
+        }
+        let unix_users = change_of(all, principal, user, now);
+        self.commit(Roster {
+            unix_users,
+            ..Roster::default()
+        })
+        .map(json)
     }
 
     pub(super) fn set_password(

@@ -15,7 +15,7 @@ use super::{Handler, Refusal, json, refuse};
 use crate::authority::DAY;
 use crate::date;
 use crate::protocol::IssuedToken;
-use crate::roster::{Entry, FORMAT, Roster, change_of, find};
+use crate::roster::{Entry, FORMAT_WITH_REVISIONS, Roster, change_of, find};
 use crate::token::{Ticket, TokenKind};
 
 /// Maximum validity of a token in days, unless it is for a scaling group.
@@ -63,7 +63,7 @@ impl Handler<'_> {
     ) -> Result<Value, Refusal> {
         check_name("scaling group", group)?;
         // A token that lasts must be listed, so that it can be revoked.
-        self.check_format(FORMAT)?;
+        self.check_format(FORMAT_WITH_REVISIONS)?;
         match seconds.unwrap_or(UNLIMITED_SECONDS) {
             0 => refuse(400, "A token is valid for at least 1 second."),
             seconds => self.issue(
@@ -108,7 +108,7 @@ impl Handler<'_> {
             issued = issued.saturating_add(1);
         };
         // Until all servers are upgraded, tokens work without being listed.
-        if self.check_format(FORMAT).is_ok() {
+        if self.check_format(FORMAT_WITH_REVISIONS).is_ok() {
             if kind != TokenKind::Server {
                 self.check_room()?;
             }
