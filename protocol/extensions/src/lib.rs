@@ -10,12 +10,16 @@
 //! | [`images`] | both | the digest and the declarations of an image, and the end of a container's files |
 //! | [`declarations`] | an executor | the `VOLUME` and `EXPOSE` of a running task's image |
 //! | [`session`] | `mesos exec` | a user of the image |
+//! | [`results`] | both | the sandboxes that agents keep for detached batches |
+//! | [`hosted`] | the scheduler | the request that the master confine a team's batches, and their owners |
 //!
 //! Frameworks use further extensions, which are in `model`. Private networks and volumes have crates of their own.
 
 pub mod declarations;
+pub mod hosted;
 pub mod image_settings;
 pub mod images;
+pub mod results;
 pub mod session;
 pub mod task;
 
@@ -35,6 +39,10 @@ pub enum Extension {
     OneOffTasks,
     /// [`session::USER_VARIABLE`].
     SessionUsers,
+    /// The mark and the messages of [`results`].
+    KeptResults,
+    /// The check that a user from [`hosted::may_run_as`] is a person's.
+    PersonalUsers,
 }
 
 impl Extension {
@@ -42,9 +50,12 @@ impl Extension {
     pub const fn since(self) -> &'static str {
         match self {
             Self::ImageSettings => "1.13",
-            Self::ResolvedImages | Self::ReplacedFiles | Self::OneOffTasks | Self::SessionUsers => {
-                "1.14"
-            }
+            Self::ResolvedImages
+            | Self::ReplacedFiles
+            | Self::OneOffTasks
+            | Self::SessionUsers
+            | Self::KeptResults
+            | Self::PersonalUsers => "1.14",
         }
     }
 
