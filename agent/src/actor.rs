@@ -28,6 +28,7 @@ use crate::leader;
 use crate::login::Login;
 use crate::nested::DecisionSender;
 use crate::ports::Ports;
+use crate::results::{Record, Reviewed};
 
 /// Delay before a failed write of the agent's state is repeated.
 const WRITE_RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -199,6 +200,15 @@ impl Agent {
         self.batch.published().store(Arc::new(self.core.snapshot()));
     }
 
+    /// Sends the core's events to the index of results, ahead of the effects that tell others about them.
+    fn record_results(&mut self, context: &Context<'_, Self>) {
+        let events = self.core.take_result_events();
+        if !events.is_empty() {
+            let index = context.node().pid(extensions::results::ACTOR);
+            context.send_local(&index, Record(events));
+        }
+    }
+
     /// Responds to status updates before they are written, so that an executor's next ones join the same write. As
     /// in Apache Mesos, only the acknowledgement promises that an update is stored.
     fn answer_updates(&mut self, context: &mut Context<'_, Self>) {
@@ -228,7 +238,8 @@ impl BatchActor for Agent {
         self.core.snapshot()
     }
 
-    fn take_writes(&mut self, _: &mut Context<'_, Self>) -> Option<Changes> {
+    fn take_writes(&mut self, context: &mut Context<'_, Self>) -> Option<Changes> {
+        self.record_results(context);
         let changes = self.core.take_changes();
         if !changes.is_empty() {
             return Some(changes);
@@ -308,6 +319,12 @@ impl Actor for Agent {
                 |agent, _, NestedReport(input), context| agent.nested_input(input, context),
             )
             .on_local(
+                "Batches were collected or released.",
+                |agent, _, Reviewed(changes), context| {
+                    agent.input(Input::ResultsReviewed(changes), context)
+                },
+            )
+            .on_local(
                 "Shuts down the executors, and leaves the cluster.",
                 |agent, _, Leave, context| agent.input(Input::Unregister, context),
             )
@@ -334,6 +351,7 @@ impl Actor for Agent {
     }
 
     fn flush(&mut self, context: &mut Context<'_, Self>) {
+        self.record_results(context);
         self.answer_updates(context);
         self.end_all_batches(context);
     }

@@ -21,6 +21,7 @@ use thiserror::Error;
 use tokio::task::spawn_blocking;
 
 use crate::executor_tokens::ExecutorTokens;
+use crate::results::{MemoryResultFiles, RealResultFiles, ResultFiles};
 use reserved_file::ReservedFile;
 use resources_file::ResourcesFile;
 
@@ -48,6 +49,12 @@ pub trait Checkpoints: Send + Sync + fmt::Debug {
     /// agent's process. Without one, they get no token.
     fn container_tokens(&self) -> Option<&ExecutorTokens> {
         None
+    }
+
+    /// Returns the storage for the index of the results of detached batches. By default, the index ends with the
+    /// agent's process.
+    fn results(&self) -> Arc<dyn ResultFiles> {
+        Arc::new(MemoryResultFiles::default())
     }
 }
 
@@ -120,6 +127,7 @@ enum Problem {
 pub struct FileCheckpoints {
     file: Arc<File>,
     container_tokens: Option<ExecutorTokens>,
+    results: Arc<RealResultFiles>,
 }
 
 #[derive(Debug)]
@@ -146,6 +154,7 @@ impl FileCheckpoints {
         let mut checkpoints = Self {
             file: Arc::new(file),
             container_tokens: None,
+            results: Arc::new(RealResultFiles::new(work_dir)),
         };
         checkpoints.read()?;
         let key = key_file::read_or_create(work_dir);
@@ -209,6 +218,10 @@ impl Checkpoints for FileCheckpoints {
 
     fn container_tokens(&self) -> Option<&ExecutorTokens> {
         self.container_tokens.as_ref()
+    }
+
+    fn results(&self) -> Arc<dyn ResultFiles> {
+        self.results.clone()
     }
 }
 
@@ -321,19 +334,26 @@ fn save(database: &Database, changes: &Changes) -> Result<(), redb::Error> {
 
 /// Checkpoints in memory, for tests and simulations. Clones share them.
 #[derive(Debug, Clone, Default)]
-pub struct MemoryCheckpoints(Arc<Mutex<Records>>);
+pub struct MemoryCheckpoints {
+    records: Arc<Mutex<Records>>,
+    results: MemoryResultFiles,
+}
 
 impl Checkpoints for MemoryCheckpoints {
     fn read(&self) -> Result<Records, CheckpointError> {
         Ok(self
-            .0
+            .records
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .clone())
     }
 
+    fn results(&self) -> Arc<dyn ResultFiles> {
+        Arc::new(self.results.clone())
+    }
+
     fn write(&self, changes: Changes) -> Writing {
-        let records = Arc::clone(&self.0);
+        let records = Arc::clone(&self.records);
         Box::pin(async move {
             // Others run in between, as during a real write.
             tokio::task::yield_now().await;

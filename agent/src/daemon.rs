@@ -24,6 +24,7 @@ use crate::executor_tokens::ExecutorTokens;
 use crate::login::Login;
 use crate::options::Options;
 use crate::ports::Ports;
+use crate::results::Index;
 
 /// The name of the agent's actor, as in Apache Mesos.
 const ACTOR: &str = "slave(1)";
@@ -55,6 +56,9 @@ pub enum StartError {
     /// The checkpoints can't be read.
     #[error(transparent)]
     Checkpoints(#[from] CheckpointError),
+    /// The list of the sandboxes that are kept for detached batches can't be read.
+    #[error("cannot read the index of results in 'meta/results-v1' of --work_dir: {0}")]
+    Results(std::io::Error),
     /// The configuration doesn't fit the running tasks, or the reservations and volumes.
     #[error(transparent)]
     Incompatible(#[from] IncompatibleError),
@@ -189,7 +193,9 @@ pub async fn start(
     };
     crate::metrics::fetcher_cache::publish(&options.containers, &node);
     let containers = options.containers.clone();
-    let core = core(options, ports.checkpoints.read()?, &node)?;
+    let mut core = core(options, ports.checkpoints.read()?, &node)?;
+    let (index, kept) = Index::open(ports.checkpoints.results()).map_err(StartError::Results)?;
+    core.restore_results(kept);
     let published: SharedSnapshot = Arc::new(ArcSwap::from_pointee(core.snapshot()));
     crate::metrics::publish(&published, &ports.containerizer, &node);
     if matches!(node.world(), World::Real) {
@@ -199,6 +205,7 @@ pub async fn start(
         crate::group_networks::start(&ports.containerizer, probe_port, &node)?;
     }
     crate::image_requests::start(&ports.containerizer, &node)?;
+    crate::results::start(index, node.pid(ACTOR), &node)?;
     if let Some(files) = ports.disk.volume_files(&published.load().config) {
         crate::volume_copies::start(&published, files, &node)?;
     }

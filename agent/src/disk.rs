@@ -50,6 +50,11 @@ pub trait Disk: Send + Sync + fmt::Debug {
         Box::pin(async { Ok(DiskSpace::default()) })
     }
 
+    /// Returns the sizes of the contents of folders, in their order. A disk without a size returns none.
+    fn sizes(&self, _folders: Vec<PathBuf>) -> Answer<Vec<DiskAmount>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
     /// Keeps this much space allocated in the work directory, and releases the rest.
     fn resize_ballast(&self, _work_dir: &Path, _bytes: u64) -> Answer<()> {
         Box::pin(async { Ok(()) })
@@ -193,6 +198,11 @@ impl Disk for RealDisk {
                 available: amount(found.f_bavail, found.f_favail),
             })
         })
+    }
+
+    fn sizes(&self, folders: Vec<PathBuf>) -> Answer<Vec<DiskAmount>> {
+        let size = |folder| crate::disk_space::amount(containerizer::folder_size(&[folder]));
+        aside(move || Ok(folders.into_iter().map(size).collect()))
     }
 
     fn resize_ballast(&self, work_dir: &Path, bytes: u64) -> Answer<()> {

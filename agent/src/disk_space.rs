@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use agent_core::results::SandboxId;
 use agent_core::{DiskAmount, Footprint, Input};
 use containerizer::FolderSize;
 use model::ids::ContainerId;
@@ -49,6 +50,23 @@ impl Agent {
         context.run_as("measure containers", measuring, Self::input);
     }
 
+    pub(crate) fn measure_results(
+        &self,
+        sandboxes: Vec<Arc<SandboxId>>,
+        context: &mut Context<'_, Self>,
+    ) {
+        let (disk, work_dir) = (Arc::clone(&self.ports.disk), self.work_dir.clone());
+        let walking = disk.sizes(sandboxes.iter().map(|it| it.path(&work_dir)).collect());
+        let measuring = async move {
+            let sizes = walking.await.unwrap_or_default();
+            Input::ResultsMeasured {
+                sizes: sandboxes.into_iter().zip(sizes).collect(),
+                space: disk.space(&work_dir).await,
+            }
+        };
+        context.run_as("measure results", measuring, Self::input);
+    }
+
     pub(crate) fn discard_files(&self, id: &ContainerId) {
         if let Some(provisioner) = self.ports.containerizer.provisioner() {
             provisioner.discard_files(id);
@@ -69,6 +87,6 @@ impl Agent {
     }
 }
 
-const fn amount(FolderSize { bytes, inodes }: FolderSize) -> DiskAmount {
+pub(crate) const fn amount(FolderSize { bytes, inodes }: FolderSize) -> DiskAmount {
     DiskAmount { bytes, inodes }
 }

@@ -85,6 +85,7 @@ impl Agent {
             }
             Effect::CheckSpace { ballast_bytes } => self.check_space(ballast_bytes, context),
             Effect::MeasureContainers(ids) => self.measure_containers(&ids, context),
+            Effect::MeasureResults(sandboxes) => self.measure_results(sandboxes, context),
             Effect::DiscardFiles(id) => self.discard_files(&id),
             Effect::PruneImages => self.prune_images(context),
             Effect::FindFormerAgents => {
@@ -109,6 +110,18 @@ impl Agent {
                     finding,
                     |agent, found, context| match found {
                         Ok(found) => agent.input(Input::Sandboxes(found), context),
+                        Err(error) => error!("cannot look for old sandboxes: {error}"),
+                    },
+                );
+            }
+            Effect::FindFormerSandboxes(id) => {
+                let folder = agent_core::paths::agent(&self.work_dir, &id);
+                let finding = self.ports.disk.sandboxes(folder);
+                context.run_as(
+                    "find sandboxes",
+                    finding,
+                    |agent, found, context| match found {
+                        Ok(found) => agent.input(Input::FormerSandboxes(id, found), context),
                         Err(error) => error!("cannot look for old sandboxes: {error}"),
                     },
                 );

@@ -92,7 +92,7 @@ pub(crate) fn measure(
 }
 
 /// Returns the size of the contents of folders, without mounts in them. Blocks.
-pub(crate) fn size(folders: &[PathBuf]) -> FolderSize {
+pub fn size(folders: &[PathBuf]) -> FolderSize {
     let mut size = FolderSize::default();
     for mut walk in folders.iter().filter_map(|it| Walk::inside(it).ok()) {
         let mut hard_links = BTreeSet::new();

@@ -47,7 +47,7 @@ pub use containerizer::{
 };
 pub use docker::{DockerContainerizer, DockerOptions};
 pub use fetch::FetchError;
-pub use footprint::{FolderSize, Footprint, Footprints};
+pub use footprint::{FolderSize, Footprint, Footprints, size as folder_size};
 pub use isolator::IsolatorError;
 pub use isolators::{
     DockerVolumeOptions, Gpus, Isolation, IsolationError, IsolatorOptions, IsolatorsError,

@@ -23,9 +23,10 @@ use crate::handle::registration::Unanswered;
 use crate::handle::sharing::Sharing;
 use crate::handle::volume_files::VolumeFiles;
 use crate::input::Input;
-use crate::limits::TOTAL_PING_TIMEOUT;
+use crate::limits::{CLEANUP_TIMEOUT, TOTAL_PING_TIMEOUT};
 use crate::metrics::Counters;
 use crate::report;
+use crate::results::KeptResults;
 use crate::state::{Executor, Framework, Phase, State};
 use crate::streams::StatusStreams;
 use crate::support::Warnings;
@@ -52,6 +53,8 @@ pub struct Agent {
     pub(crate) volume_files: BTreeMap<ContainerId, VolumeFiles>,
     /// Sandbox folders to remove.
     pub(crate) gc: Gc,
+    /// Sandboxes that are not removed when they are due.
+    pub(crate) results: KeptResults,
     pub(crate) reserve: DiskReserve,
     pub(crate) cleanup: Cleanup,
     /// Upper bound of the random delay before the next registration attempt.
@@ -143,6 +146,7 @@ impl Agent {
             operation_streams: StatusStreams::default(),
             volume_files: BTreeMap::new(),
             gc: Gc::default(),
+            results: KeptResults::default(),
             ping_timeout: TOTAL_PING_TIMEOUT,
             containers: BTreeMap::new(),
             streams_by_call: BTreeMap::new(),
@@ -165,6 +169,8 @@ impl Agent {
         let turn = &mut Turn { env, effects };
         match input {
             Input::Start => {
+                // The ordinary sandboxes of a former process must be found and removed first.
+                self.results.next_space_review = turn.env.now + CLEANUP_TIMEOUT;
                 turn.push(Effect::CheckDisk);
                 self.check_space(turn);
                 turn.push(Effect::FindFormerAgents);
@@ -222,6 +228,9 @@ impl Agent {
             Input::Timer(timer) => self.timer(turn, timer),
             Input::FormerAgents(found) => self.former_agents(turn, found),
             Input::Sandboxes(found) => self.sandboxes_found(turn, found),
+            Input::FormerSandboxes(agent, found) => self.former_sandboxes_found(&agent, found),
+            Input::ResultsReviewed(changes) => self.results_reviewed(turn, changes),
+            Input::ResultsMeasured { sizes, space } => self.results_measured(turn, sizes, space),
             Input::DiskUsage(usage) => self.disk_usage(turn, usage),
             Input::DiskSpace(space) => self.space_checked(turn, space),
             Input::ContainersMeasured { footprints, space } => {

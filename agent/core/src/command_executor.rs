@@ -4,6 +4,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use extensions::results::{BATCH_LABEL, BatchId, Mark};
 use messages::v1;
 use model::Role;
 use model::ids::FrameworkId;
@@ -74,6 +75,7 @@ pub(crate) fn shared(config: &Config, task: &v1::TaskInfo) -> v1::ExecutorInfo {
     }
     v1::ExecutorInfo {
         name: Some("Shared Command Executor".to_owned()),
+        labels: Mark::of(task.labels.as_ref()).map(|it| batch_labels(it.batch)),
         command: Some(v1::CommandInfo {
             shell: Some(false),
             value: program.map(|path| path.display().to_string()),
@@ -86,6 +88,15 @@ pub(crate) fn shared(config: &Config, task: &v1::TaskInfo) -> v1::ExecutorInfo {
         resources: overhead(task).to_proto(),
         ..v1::ExecutorInfo::default()
     }
+}
+
+/// Returns the labels of a shared executor for a detached batch. Its sandbox is kept and released as a whole.
+fn batch_labels(batch: BatchId) -> v1::Labels {
+    let labels = vec![v1::Label {
+        key: BATCH_LABEL.to_owned(),
+        value: Some(batch.to_string()),
+    }];
+    v1::Labels { labels }
 }
 
 /// Formats a command for the executor's name.

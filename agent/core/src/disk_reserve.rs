@@ -128,7 +128,7 @@ impl DiskSpace {
     }
 
     /// Returns the scarcer part of an amount, as bytes.
-    fn weigh(&self, amount: DiskAmount) -> u64 {
+    pub(crate) fn weigh(&self, amount: DiskAmount) -> u64 {
         if self.lacks_inodes() {
             self.inodes_as_bytes(amount.inodes).unwrap_or(u64::MAX)
         } else {
@@ -137,7 +137,7 @@ impl DiskSpace {
     }
 
     /// Returns the available part of the scarcer resource, as bytes.
-    fn room(&self) -> u64 {
+    pub(crate) fn room(&self) -> u64 {
         self.weigh(self.available)
     }
 
@@ -150,7 +150,7 @@ impl DiskSpace {
     }
 
     /// Returns the space that a container takes beyond its requests.
-    fn excess(&self, occupant: &Occupant) -> u64 {
+    pub(crate) fn excess(&self, occupant: &Occupant) -> u64 {
         let beyond = |used, requested| self.weigh(used).saturating_sub(requested);
         let in_sandbox = beyond(occupant.used.sandbox, occupant.sandbox_bytes);
         let in_volumes = beyond(occupant.used.volumes, occupant.volume_bytes);
@@ -227,6 +227,11 @@ impl DiskReserve {
             self.ballast = self.ballast.saturating_sub(step);
         }
         !is_current
+    }
+
+    /// Returns whether the reserve is short although the cleanup has ended, and no container is to blame.
+    pub(crate) fn blames_nobody(&self) -> bool {
+        self.measuring.is_none() && self.baseline.as_ref().is_some_and(|it| it.is_clean)
     }
 
     /// Forgets a measurement that has failed.

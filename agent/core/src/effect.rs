@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use messages::protocol::{AgentToExecutor, AgentToMaster};
@@ -11,6 +12,7 @@ use model::resources::Resources;
 use runtime_core::Pid;
 
 use crate::nested::{ContainerAction, ContainerRefusal};
+use crate::results::SandboxId;
 use crate::timer::Timer;
 
 /// The id of an HTTP call, and of the event stream if the call opens one.
@@ -134,6 +136,8 @@ pub enum Effect {
     /// Measure the space that containers take. The result is an
     /// [`Input::ContainersMeasured`](crate::Input::ContainersMeasured).
     MeasureContainers(Vec<ContainerId>),
+    /// Measure kept sandboxes. The result is an [`Input::ResultsMeasured`](crate::Input::ResultsMeasured).
+    MeasureResults(Vec<Arc<SandboxId>>),
     /// Remove a container's changes to its image when it ends, even if they were to outlive it.
     DiscardFiles(ContainerId),
     /// Remove the images that no container uses. The result is an
@@ -145,6 +149,9 @@ pub enum Effect {
     /// Find the sandboxes of the agent with this id. The result is an
     /// [`Input::Sandboxes`](crate::Input::Sandboxes).
     FindSandboxes(AgentId),
+    /// Find the sandboxes of a former agent. The result is an
+    /// [`Input::FormerSandboxes`](crate::Input::FormerSandboxes).
+    FindFormerSandboxes(AgentId),
     /// Set the modification time of sandboxes to now. A restarted agent counts their age from it.
     TouchSandboxes(Vec<PathBuf>),
     /// Remove a folder and its contents, except for filesystems that are mounted there.

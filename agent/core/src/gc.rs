@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use model::ids::{AgentId, ContainerId, ExecutorId, FrameworkId};
@@ -12,6 +13,7 @@ use crate::effect::Effect;
 use crate::input::FoundSandbox;
 use crate::limits::{MAX_REMOVALS_AT_ONCE, MAX_SCHEDULED_PATHS};
 use crate::paths;
+use crate::results::SandboxId;
 use crate::timer::Timer;
 use crate::turn::Turn;
 
@@ -27,6 +29,8 @@ pub(crate) enum SandboxPath {
     Run(FrameworkId, ExecutorId, ContainerId),
     /// The folder of an agent with another id.
     Former(AgentId),
+    /// A sandbox in such a folder. It is removed alone only if the folder has kept results.
+    FormerRun(Arc<SandboxId>),
 }
 
 /// The folders to remove.
@@ -57,6 +61,7 @@ impl SandboxPath {
                 paths::run(work_dir, agent, framework, executor, container)
             }
             Self::Former(agent) => paths::agent(work_dir, agent),
+            Self::FormerRun(sandbox) => sandbox.path(work_dir),
         }
     }
 }
@@ -164,12 +169,19 @@ impl Gc {
 }
 
 impl Agent {
-    /// Starts the removal of due folders, a limited number at a time.
+    /// Starts the removal of due folders, a limited number at a time. Skips those with kept results, which are
+    /// scheduled again at their release.
     pub(crate) fn begin_removals(&mut self, turn: &mut Turn<'_, '_>) {
         let Some(agent) = self.state.id.clone() else {
             return;
         };
         while let Some(folder) = self.gc.next_due() {
+            if self.results.protects(&folder, &agent) {
+                if let SandboxPath::Former(former) = folder {
+                    self.search_former_agent(turn, former);
+                }
+                continue;
+            }
             let path = folder.to_path(&self.config.work_dir, &agent);
             turn.push(Effect::RemovePath(path.clone()));
             self.gc.removing.insert(path, folder);
@@ -272,6 +284,10 @@ impl Agent {
                 self.gc.prune(delay.saturating_sub(age), turn.env.now);
             }
             Err(error) => tracing::error!("Failed to get disk usage: {error}"),
+        }
+        // An agent with a reserve checks its free space all the time.
+        if self.config.disk_reserve_bytes == 0 && self.results.sandbox_count() > 0 {
+            turn.push(Effect::CheckSpace { ballast_bytes: 0 });
         }
         self.touch_running_sandboxes(turn);
         turn.set_timer(Timer::DiskWatch, self.config.disk_watch_interval);

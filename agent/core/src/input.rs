@@ -2,16 +2,19 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
+use extensions::results::BatchId;
 use messages::protocol::{ExecutorToAgent, MasterToAgent};
 use messages::v1;
 use model::ids::{AgentId, ContainerId, ExecutorId, FrameworkId};
 use runtime_core::Pid;
 
-use crate::disk_reserve::{DiskSpace, Footprint};
+use crate::disk_reserve::{DiskAmount, DiskSpace, Footprint};
 use crate::effect::CallId;
 use crate::nested::ContainerCall;
+use crate::results::{Retention, SandboxId};
 use crate::timer::Timer;
 
 /// An event for the agent. The shell converts messages, calls, timers and the results of effects to
@@ -128,6 +131,15 @@ pub enum Input {
         /// The free space just after the measurement, which can take long.
         space: Result<DiskSpace, String>,
     },
+    /// Result of [`Effect::MeasureResults`](crate::Effect::MeasureResults).
+    ResultsMeasured {
+        /// The sandboxes that could be measured.
+        sizes: Vec<(Arc<SandboxId>, DiskAmount)>,
+        /// The free space just after the measurement.
+        space: Result<DiskSpace, String>,
+    },
+    /// The need for the results of these batches has changed.
+    ResultsReviewed(BTreeMap<BatchId, Retention>),
     /// Result of [`Effect::PruneImages`](crate::Effect::PruneImages), also if that has failed.
     ImagesPruned,
     /// Result of [`Effect::FindFormerAgents`](crate::Effect::FindFormerAgents): the agents whose
@@ -135,6 +147,8 @@ pub enum Input {
     FormerAgents(Vec<(AgentId, Duration)>),
     /// Result of [`Effect::FindSandboxes`](crate::Effect::FindSandboxes).
     Sandboxes(Vec<FoundSandbox>),
+    /// Result of [`Effect::FindFormerSandboxes`](crate::Effect::FindFormerSandboxes).
+    FormerSandboxes(AgentId, Vec<FoundSandbox>),
     /// Result of [`Effect::RemovePath`](crate::Effect::RemovePath). Succeeds if the path did not
     /// exist.
     PathRemoved {

@@ -28,6 +28,7 @@ pub mod nested;
 mod operation;
 pub mod paths;
 mod report;
+pub mod results;
 pub mod rights;
 pub mod state;
 mod streams;

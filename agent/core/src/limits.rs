@@ -86,6 +86,18 @@ pub const MAX_PENDING_LAUNCHES_PER_FRAMEWORK: usize = 10_000;
 /// once.
 pub const MAX_SCHEDULED_PATHS: usize = 1_000_000;
 
+/// Maximum number of sandboxes that are kept for detached batches. Each further one displaces another.
+pub const MAX_KEPT_SANDBOXES: usize = 200_000;
+
+/// Maximum number of detached batches whose results are kept. The tasks of further ones are refused.
+pub const MAX_KEPT_BATCHES: usize = 50_000;
+
+/// Maximum length of a scheduler's name in the mark of a task.
+pub const MAX_SCHEDULER_NAME_BYTES: usize = 255;
+
+/// Minimum time between two attempts to free the disk reserve at the cost of kept results.
+pub const RESULT_SPACE_REVIEW_INTERVAL: Duration = Duration::from_secs(2);
+
 /// Maximum number of folders that are removed at the same time.
 pub const MAX_REMOVALS_AT_ONCE: usize = 8;
 

@@ -247,6 +247,21 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "Executors that were killed because the tasks of their team together used more memory than its quota.",
     ),
     Description::gauge(
+        "slave/result_batches",
+        "agent_result_batches",
+        "Detached batches whose results the agent keeps. At 50,000, it refuses the tasks of further ones.",
+    ),
+    Description::gauge(
+        "slave/result_sandboxes",
+        "agent_result_sandboxes",
+        "Sandboxes that are kept for detached batches. At 200,000, each further one displaces another.",
+    ),
+    Description::counter(
+        "slave/result_sandboxes_lost",
+        "agent_result_sandboxes_lost_total",
+        "Kept sandboxes that the agent had to remove, for lack of space, by an eviction or at the limit.",
+    ),
+    Description::gauge(
         "gc/path_removals_pending",
         "agent_sandbox_removals_pending",
         "Sandboxes and other folders that wait for their removal.",

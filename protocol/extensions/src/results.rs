@@ -18,6 +18,9 @@ pub const ACTOR: &str = "results";
 /// The key of the label with a [`Mark`].
 pub const LABEL: &str = "mesos.result";
 
+/// The key of the label with the [`BatchId`] of a shared executor's tasks.
+pub const BATCH_LABEL: &str = "mesos.result.batch";
+
 /// Maximum number of tasks in one [`Found`].
 pub const MAX_FOUND_TASKS: usize = 5_000;
 

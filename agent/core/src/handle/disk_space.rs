@@ -43,9 +43,9 @@ impl Cleanup {
 }
 
 impl Agent {
-    /// Checks the free space, if there is a reserve.
+    /// Checks the free space, if there is a reserve, or while kept results leave too little.
     pub(crate) fn check_space(&self, turn: &mut Turn<'_, '_>) {
-        if self.config.disk_reserve_bytes > 0 {
+        if self.config.disk_reserve_bytes > 0 || self.results_lack_room() {
             let ballast_bytes = self.reserve.ballast();
             turn.push(Effect::CheckSpace { ballast_bytes });
         }
@@ -78,11 +78,19 @@ impl Agent {
         if self.state.recovery_time.is_none() {
             return;
         }
+        // Without a reserve too, all else goes before kept results.
+        let pressure = if self.results_lack_room() {
+            Pressure::High
+        } else {
+            pressure
+        };
         self.clean_up(turn, pressure);
         let is_clean = self.is_clean(turn.env.now);
         if self.reserve.needs_measurement(is_clean) {
             let containers = self.containers.keys().cloned().collect();
             turn.push(Effect::MeasureContainers(containers));
+        } else if is_clean {
+            self.review_result_space(turn);
         }
     }
 
@@ -128,7 +136,7 @@ impl Agent {
             let is_removed = self.cleanup.removed_early.contains(&it.container_id);
             (is_evicted(it) || it.phase == ExecutorPhase::Terminated) && !is_removed
         };
-        let is_busy = self.state.has_disk_pressure
+        let is_busy = (self.state.has_disk_pressure || self.results_lack_room())
             && (self.cleanup.is_pruning_images
                 || self.gc.is_busy()
                 || self.state.executors().any(is_freeing));
@@ -160,6 +168,9 @@ impl Agent {
             Some((id.clone(), occupant))
         };
         let occupants = footprints.iter().filter_map(occupant).collect();
+        if self.config.disk_reserve_bytes == 0 {
+            return self.review_occupants(turn, &space, &occupants);
+        }
         let is_clean = self.is_clean(turn.env.now);
         if let Some((id, occupant)) = self.reserve.judge(space, occupants, is_clean) {
             self.evict(turn, &id, &occupant);
@@ -189,6 +200,7 @@ impl Agent {
             turn.push(Effect::DiscardFiles(id.clone()));
         }
         executor.destroy(turn, termination);
+        self.lose_sandbox(&framework_id, &executor_id);
         self.state.counters.executors_evicted += 1;
         self.cleanup.busy_since = None;
     }

@@ -74,6 +74,7 @@ impl Agent {
             return;
         };
         tracing::info!(framework = %id, "Cleaning up framework");
+        self.results.forget_tasks(id);
         if framework.phase == FrameworkPhase::Terminating {
             self.streams.forget(id);
         }

@@ -316,6 +316,10 @@ impl Agent {
         executor_id: &ExecutorId,
         work: Work,
     ) {
+        for task in work.tasks() {
+            let task = TaskId::from(&task.task_id);
+            self.keep_sandbox(turn.env.now, framework_id, executor_id, &task);
+        }
         let Some(framework) = self.framework_mut(framework_id) else {
             return;
         };

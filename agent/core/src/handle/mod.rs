@@ -24,6 +24,7 @@ pub(crate) mod recovery;
 mod registered;
 pub(crate) mod registration;
 mod reservations;
+mod results;
 mod run_task;
 pub(crate) mod sharing;
 mod shutdown;

@@ -215,6 +215,7 @@ impl Agent {
         running: &BTreeMap<ContainerId, v1::ContainerStatus>,
     ) {
         self.recovery = Recovery::AwaitingExecutors;
+        self.recover_marked_tasks(turn);
         if let Some(id) = &self.state.id {
             turn.push(Effect::FindSandboxes(id.clone()));
         }

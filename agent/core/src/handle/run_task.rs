@@ -173,7 +173,8 @@ impl Agent {
         }
         let mut waits_for = self.unschedule_folders(&request);
         self.add_framework(&request);
-        if let Err(refusal) = self.check(&request) {
+        let checked = self.check(&request);
+        if let Err(refusal) = checked.and_then(|()| self.check_batches(request.work.tasks())) {
             let executor = &request.executor;
             self.refuse(turn, &framework_id, executor, &request.work, refusal);
             self.launch_given_up(turn, &framework_id, executor, request.launch_executor);
@@ -183,6 +184,10 @@ impl Agent {
         let (executor, tasks) = (&request.executor, request.work.tasks());
         let ignored = ignored_fields(&self.config, executor, request.generated, tasks);
         self.warnings.log(&framework_id, ignored);
+        for task in tasks {
+            let (time, id, labels) = (turn.env.time, &task.task_id, task.labels.as_ref());
+            self.start_marked_task(time, &framework_id, &executor.executor_id, id, labels);
+        }
         let resources = self.demand(&request);
         waits_for.extend(self.awaited_volumes(&resources));
         let launch = Arc::new(PendingLaunch {

@@ -6,7 +6,7 @@
 //!
 //! While a task runs, it has the container to itself. So its cgroups, limits and figures of use are those of any
 //! container, and no task can harm another through their executor. Only tasks of one framework, with the same role,
-//! user and uploads, use the same namespaces.
+//! user, uploads and detached batch, use the same namespaces.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -68,8 +68,9 @@ impl Agent {
             return None;
         }
         let mut new = command_executor::shared(&self.config, task);
-        let fits =
-            |it: &v1::ExecutorInfo| it.resources == new.resources && it.command == new.command;
+        let fits = |it: &v1::ExecutorInfo| {
+            it.resources == new.resources && it.command == new.command && it.labels == new.labels
+        };
         let framework = self.framework(framework_id);
         let mut executors = framework.iter().flat_map(|it| it.executors.values());
         if let Some(executor) = executors.find(|it| it.has_room_for(task) && fits(&it.info)) {
@@ -189,6 +190,7 @@ fn is_plain(task: &v1::TaskInfo) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use extensions::results::{BatchId, Mark};
     use messages::protocol::AgentToMaster;
     use model::uploads::{ArchiveId, Upload};
     use v1::TaskState::{TaskFinished, TaskKilled};
@@ -315,6 +317,31 @@ mod tests {
             task("user", 1, "bob"),
             task("same", 1, "ann"),
         ] {
+            let id = next.task_id.value.clone();
+            world.run(next);
+            assert_eq!(executor_of(&world, &id) == executor, id == "same", "{id}");
+        }
+    }
+
+    #[test]
+    fn only_tasks_of_one_batch_share_an_executor() {
+        let task = |id, batch, launch| {
+            let mut task = sharing(id);
+            let mark = Mark {
+                scheduler: "main".to_owned(),
+                batch: BatchId(batch),
+                launch,
+            };
+            mark.add_to(&mut task.labels);
+            task
+        };
+        let mut world = World::registered();
+        world.run(task("a", 1, 0));
+        let executor = executor_of(&world, "a");
+        world.launched(&executor);
+        world.subscribe(&executor);
+        finish(&mut world, "a");
+        for next in [sharing("plain"), task("other", 2, 0), task("same", 1, 1)] {
             let id = next.task_id.value.clone();
             world.run(next);
             assert_eq!(executor_of(&world, &id) == executor, id == "same", "{id}");

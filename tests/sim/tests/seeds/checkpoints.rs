@@ -4,7 +4,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use agent::{CheckpointError, Checkpoints, MemoryCheckpoints, Writing};
+use agent::{CheckpointError, Checkpoints, MemoryCheckpoints, ResultFiles, Writing};
 use agent_core::checkpoint::{Changes, Key, Record, Records};
 use model::Resources;
 use rand::rngs::StdRng;
@@ -56,6 +56,10 @@ impl Disk {
 impl Checkpoints for Disk {
     fn read(&self) -> Result<Records, CheckpointError> {
         self.records.read()
+    }
+
+    fn results(&self) -> Arc<dyn ResultFiles> {
+        self.records.results()
     }
 
     fn write(&self, mut changes: Changes) -> Writing {
