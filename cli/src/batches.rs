@@ -1,41 +1,42 @@
 //! Finds the batches of `mesos run` by their names.
 //!
-//! A batch is a framework, whose label has its progress. A detached one is also a job, which outlasts the framework.
+//! | kind | it is | module |
+//! | --- | --- | --- |
+//! | detached | a record of the scheduler that hosts it | [`hosted`], found by [`lookup`] and [`precedence`] |
+//! | attached | a framework, whose label has its progress | this one |
+//! | detached by release 1.13 | such a framework, and a job that outlasts it | [`former`] |
 
+pub(crate) mod former;
+pub(crate) mod hosted;
+pub(crate) mod lookup;
+pub(crate) mod precedence;
 pub(crate) mod results;
+pub(crate) mod target;
 
 use std::error::Error;
-use std::time::Duration;
 
-use bytes::Bytes;
 use client::cluster::Cluster;
-use frameworks::detached::{self, BatchSize};
-use http::Method;
+use frameworks::detached::BatchSize;
 use messages::v1::Task;
 use messages::v1::master::Call;
 use messages::v1::master::call::{Teardown, Type};
 use messages::v1::master::response::GetFrameworks;
 use messages::v1::master::response::get_frameworks::Framework;
 use model::batch::{self, Progress};
-use scheduler_core::Name;
 use scheduler_formats::status::Status;
-use serde::de::IgnoredAny;
-use tokio::time::{Instant, sleep};
 
+use self::former::is_detached;
 use crate::find::{TaskArguments, all_tasks};
 use crate::output::hints::polish;
 use crate::output::some_of;
 use crate::scheduler::by_name::Named;
-use crate::scheduler::owners::{candidates, owner};
-use crate::scheduler::{Scheduler, Workloads as _, id};
+use crate::scheduler::owners::owner;
+use crate::scheduler::{Workloads as _, id};
 
-/// Maximum time to wait for the end of a cancelled driver. Its machine may be away.
-const STOP_TIMEOUT: Duration = Duration::from_secs(10);
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
-
+/// A batch that is a framework of its own.
 pub(crate) struct Batch {
     pub(crate) name: String,
-    /// The job of a detached batch.
+    /// The job of a detached batch of release 1.13.
     pub(crate) job: Option<Status>,
     /// Its latest framework, as far as the master remembers one.
     pub(crate) framework: Option<Framework>,
@@ -81,25 +82,9 @@ pub(crate) fn list(frameworks: &GetFrameworks, workloads: &[Status]) -> Vec<Batc
 /// Finds a batch by its name, also without its group, or by its framework's ID. A service, job or group wins.
 pub(crate) async fn find(cluster: &Cluster, text: &str) -> Result<Option<Batch>, Box<dyn Error>> {
     // With the scheduler's URL, commands for jobs need no master.
-    let (frameworks, mut workloads) = (cluster.frameworks().await.unwrap_or_default(), Vec::new());
+    let frameworks = cluster.frameworks().await.unwrap_or_default();
+    let workloads = former::workloads(cluster, &frameworks, text).await?;
     let group = format!("{text}/");
-    for scheduler in candidates(cluster).await? {
-        let mut known = frameworks
-            .frameworks
-            .iter()
-            .chain(&frameworks.completed_frameworks);
-        match scheduler.get::<Vec<Status>>("workloads").await {
-            Ok(own) => workloads.extend(own),
-            // Only a detached batch is worth the wait for another scheduler.
-            Err(_)
-                if known.any(|it| is_detached(it) && is_called(&it.framework_info.name, text)) =>
-            {
-                let patient = Scheduler::chosen(cluster, scheduler.choice().to_owned());
-                workloads.extend(patient.get::<Vec<Status>>("workloads").await?);
-            }
-            Err(_) => {}
-        }
-    }
     let is_group = || workloads.iter().any(|it| it.name.starts_with(&group));
     let exact = workloads.iter().find(|it| it.name == text);
     if exact.map_or_else(is_group, |it| it.batch.is_none()) {
@@ -111,11 +96,7 @@ pub(crate) async fn find(cluster: &Cluster, text: &str) -> Result<Option<Batch>,
     if let Some(exact) = lasting.iter().position(|it| it == text) {
         return Ok(Some(found.swap_remove(exact)));
     } else if lasting.len() > 1 {
-        return Err(format!(
-            "Several batches are called '{text}'. Give one of these: {}",
-            some_of(&lasting)
-        )
-        .into());
+        return Err(several(text, &lasting).into());
     }
     Ok(found.into_iter().next())
 }
@@ -139,7 +120,10 @@ pub(crate) async fn meant(
             it.is_job || it.launches.iter().flat_map(|it| &it.tasks).any(is_driver)
         }
         Named::Other(tasks) => {
-            !all_tasks(tasks).any(|it| [&it.name, &it.task_id.value].contains(&text))
+            // A batch wins against the command of another batch.
+            let is_numbered = lookup::split_command(text).is_some();
+            !all_tasks(tasks)
+                .any(|it| it.task_id.value == *text || (it.name == *text && !is_numbered))
         }
     };
     if !may_be_batch || arguments.has_framework() || text.contains('@') {
@@ -148,24 +132,6 @@ pub(crate) async fn meant(
     Ok(find(cluster, text)
         .await?
         .filter(|it| it.job.is_some() || it.total() > 1))
-}
-
-/// Adds the group to the name of a detached batch. Returns any other name as it is.
-pub(crate) async fn whole_name(
-    scheduler: &Scheduler<'_>,
-    name: &Name,
-) -> Result<Name, Box<dyn Error>> {
-    let Err(unknown) = scheduler.select(name).await else {
-        return Ok(name.clone());
-    };
-    match find(scheduler.cluster, name.as_str()).await? {
-        Some(batch) if batch.job.is_some() => {
-            batch.check_name(scheduler.cluster, name.as_str()).await?;
-            Ok(batch.name.parse()?)
-        }
-        Some(_) => Err(format!("'{name}' is a batch without --detach. `mesos kill {name}` cancels it, and `mesos run --retry_failed` repeats its failures").into()),
-        None => Err(unknown.into()),
-    }
 }
 
 /// Returns whether the master knows a batch by this name or ID.
@@ -185,8 +151,28 @@ fn is_called(name: &str, text: &str) -> bool {
         .is_some_and(|it| it.is_empty() || it.ends_with('/'))
 }
 
-fn is_detached(framework: &Framework) -> bool {
-    label(framework, detached::LABEL).is_some()
+fn several(text: &str, names: &[String]) -> String {
+    format!(
+        "Several batches are called '{text}'. Give one of these: {}",
+        some_of(names)
+    )
+}
+
+/// Checks the text by which a user wants to change a batch. Only its team's members may leave the group out.
+async fn check_name(cluster: &Cluster, name: &str, text: &str) -> Result<(), Box<dyn Error>> {
+    if name == text
+        || cluster
+            .own_teams()
+            .await?
+            .iter()
+            .any(|team| name == format!("{team}/{text}"))
+    {
+        return Ok(());
+    }
+    Err(
+        format!("Nothing is called '{text}'. If you mean the batch '{name}', give its whole name")
+            .into(),
+    )
 }
 
 pub(crate) fn label<'a>(framework: &'a Framework, key: &str) -> Option<&'a str> {
@@ -260,27 +246,16 @@ impl Batch {
         counts + &hindrance.map(|it| format!("; {it}")).unwrap_or_default()
     }
 
-    /// Checks the name by which a user wants to change it. Only its team's members may leave the group out.
+    /// Checks the name by which a user wants to change it.
     pub(crate) async fn check_name(
         &self,
         cluster: &Cluster,
         text: &str,
     ) -> Result<(), Box<dyn Error>> {
-        let is_whole = self.name == text || self.framework_id() == Some(text);
-        if is_whole
-            || cluster
-                .own_teams()
-                .await?
-                .iter()
-                .any(|team| self.name == format!("{team}/{text}"))
-        {
+        if self.framework_id() == Some(text) {
             return Ok(());
         }
-        Err(format!(
-            "Nothing is called '{text}'. If you mean the batch '{}', give its whole name",
-            self.name
-        )
-        .into())
+        check_name(cluster, &self.name, text).await
     }
 
     /// Reads the state of its job and its framework again.
@@ -295,27 +270,9 @@ impl Batch {
         Ok(())
     }
 
-    fn has_driver(&self) -> bool {
-        self.job
-            .as_ref()
-            .is_some_and(|it| !it.active_runs.is_empty() || !it.instances.is_empty())
-    }
-
     /// Ends the run of its job, and kills its commands.
     pub(crate) async fn cancel(&mut self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
-        if self.has_driver() {
-            let scheduler = owner(cluster, &self.name.parse()?, true).await?;
-            let path = format!("kill/{}", self.name);
-            scheduler
-                .call::<IgnoredAny>(Method::POST, &path, Bytes::new())
-                .await?;
-            // A driver that is just starting could subscribe a further framework.
-            let start = Instant::now();
-            while self.has_driver() && start.elapsed() < STOP_TIMEOUT {
-                sleep(POLL_INTERVAL).await;
-                self.refresh(cluster).await?;
-            }
-        }
+        self.stop_driver(cluster).await?;
         // Commands outlive their driver, which may only be restarting.
         if let Some(framework_id) = self
             .registered()

@@ -30,12 +30,13 @@ mod tokens;
 mod top;
 mod usage;
 mod volumes;
+mod wait;
 mod watch;
 mod why;
 mod workloads;
 
 use std::error::Error;
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::io;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
@@ -105,8 +106,10 @@ enum Command {
     Actors(introspection::Actors),
     /// Follows the launch of a task, and shows where the time went.
     Trace(introspection::Trace),
-    /// Kills a task, and waits until it has ended.
+    /// Kills tasks or cancels batches, and waits until they have ended.
     Kill(stop::Kill),
+    /// Waits for detached batches, and exits with the status of their commands.
+    Wait(wait::Wait),
     /// Removes a framework with all its tasks.
     Teardown(stop::Teardown),
     /// Lists teams, adds one, or changes its members and rights.
@@ -217,6 +220,11 @@ fn execute(master: Option<String>, command: Command) -> Result<ExitCode, Box<dyn
             let status = runtime::run(async { command.run(&connect(&master)?).await });
             return status.map(ExitCode::from);
         }
+        Command::Wait(command) => {
+            let master = select(master)?;
+            let status = runtime::run(async { command.run(&connect(&master)?).await });
+            return status.map(ExitCode::from);
+        }
         command => runtime::run(run(&select(master)?, command)),
     }
     .map(|()| ExitCode::SUCCESS)
@@ -303,6 +311,7 @@ async fn run(master: &str, command: Command) -> Result<(), Box<dyn Error>> {
         | Command::Schema
         | Command::Program(_)
         | Command::Exec(_)
+        | Command::Wait(_)
         | Command::Backup(_)
         | Command::Init(_)
         | Command::Join(_)
@@ -319,11 +328,14 @@ fn now() -> f64 {
     now.unwrap_or_default().as_secs_f64()
 }
 
-/// Replaces this process by the program `mesos-NAME`, which is beside this one or in the `PATH`.
+/// Replaces this process by the program `mesos-NAME`, which is beside this one or in the `PATH`. `submit` is
+/// `mesos-run --script`.
 fn run_program(arguments: &[OsString], master: Option<String>) -> Result<(), Box<dyn Error>> {
     let Some((name, arguments)) = arguments.split_first() else {
         return Ok(());
     };
+    let is_submit = name == "submit";
+    let name = if is_submit { OsStr::new("run") } else { name };
     let mut program = OsString::from("mesos-");
     program.push(name);
     let own = env::current_exe().and_then(fs::canonicalize)?;
@@ -342,6 +354,7 @@ fn run_program(arguments: &[OsString], master: Option<String>) -> Result<(), Box
     let has_flag = (arguments.iter()).any(|it| it.as_encoded_bytes().starts_with(b"--master"));
     let needs_flag = name == "run" && !has_flag && master != default;
     let error = Process::new(&found)
+        .args(is_submit.then_some("--script"))
         .args(needs_flag.then(|| format!("--master={master}")))
         .args(arguments)
         .env("MESOS_MASTER", master)

@@ -44,7 +44,7 @@ pub enum FindError {
 /// The arguments that identify a task.
 #[derive(Debug, Clone, Args)]
 pub struct TaskArguments {
-    /// A service, job, group or batch, an instance such as shop/web@1a2b3c4d, or a task's name or ID.
+    /// A service, job, group or batch, an instance such as shop/web@1a2b3c4d, a batch's command such as sim:2, or a task's name or ID.
     pub task: String,
     /// Only tasks of this framework: its name, or the start or end of its ID.
     #[arg(long)]
@@ -65,6 +65,14 @@ impl TaskArguments {
         Self {
             task,
             framework: None,
+        }
+    }
+
+    /// Returns the same arguments for another name.
+    pub(crate) fn with_name(&self, task: &str) -> Self {
+        Self {
+            task: task.to_owned(),
+            framework: self.framework.clone(),
         }
     }
 

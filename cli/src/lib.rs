@@ -3,12 +3,14 @@
 mod agent_name;
 mod arguments;
 mod ask_agents;
+mod backoff;
 mod batches;
 pub mod commands;
 pub mod execute;
 pub mod find;
 mod listed_masters;
 pub mod local;
+mod outage;
 mod output;
 mod release;
 mod roster;

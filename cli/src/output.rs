@@ -2,6 +2,7 @@
 
 pub(crate) mod batch;
 pub(crate) mod hints;
+pub(crate) mod hosted;
 pub(crate) mod status;
 
 use std::error::Error;

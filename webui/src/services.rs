@@ -72,11 +72,12 @@ pub struct SchedulerView {
 
 impl SchedulerView {
     /// Returns the path and title of each list, and whether the page belongs to it.
-    fn lists(&self) -> [(&'static str, &'static str, bool); 4] {
+    fn lists(&self) -> [(&'static str, &'static str, bool); 5] {
         [
             ("", "Overview"),
             ("services", "Services"),
             ("jobs", "Jobs"),
+            ("batches", "Batches"),
             ("deployments", "Deployments"),
         ]
         .map(|(path, title)| (path, title, path == self.list))

@@ -8,6 +8,7 @@ use std::time::Duration;
 use client::cluster::{Cluster, ClusterError};
 use daemon::flags::Flags;
 use model::{Role, teams};
+use scheduler_batch::definition::Settings;
 use scheduler_client::Scheduler;
 use scheduler_client::uploads::{self, Archive, Item};
 use tokio::time::{Instant, sleep};
@@ -16,6 +17,7 @@ use crate::commands::{Commands, Setup};
 use crate::flags::Common;
 use crate::framework::START_TIMEOUT;
 use crate::plan::Plan as _;
+use crate::submit::submit;
 use crate::{detached, program};
 
 /// Delay before a master that is away is asked again.
@@ -29,29 +31,39 @@ pub(crate) async fn run(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
     let archive = pack(flags)?;
     let cluster = Cluster::new(&common.master, common.authorization.clone());
     let own_team = choose_team(own_teams(&cluster).await?, flags)?;
-    if let Some(team) = &own_team {
-        let info = &mut common.settings.scheduler.framework_info;
-        info.role = Some(teams::role(team));
-        info.user = (flags.get::<Option<String>>("user")?).unwrap_or_else(|| teams::user(team));
-        common.settings.role = Role::parse(&teams::role(team))?;
-    }
-    let scheduler = Scheduler::new(&cluster);
-    if flags.get("detach")? {
-        detached::submit(flags, &common, &scheduler, archive).await?;
-        return Ok(ExitCode::SUCCESS);
-    }
     let mut setup = Setup {
         is_confined: own_team.is_some(),
         ..Setup::default()
     };
+    if let Some(team) = &own_team {
+        let info = &mut common.settings.scheduler.framework_info;
+        info.role = Some(teams::role(team));
+        info.user = teams::user(team);
+        setup.user = (flags.get::<Option<String>>("user")?).filter(|it| *it != info.user);
+        common.settings.role = Role::parse(&teams::role(team))?;
+    }
+    let scheduler = Scheduler::new(&cluster);
+    if flags.get("detach")? || flags.get("script")? {
+        let base = Settings {
+            user: setup.user,
+            ..Settings::default()
+        };
+        submit(flags, &common, base, &scheduler, archive).await?;
+        return Ok(ExitCode::SUCCESS);
+    } else if flags.is_given("keep") {
+        return Err(
+            "--keep needs --detach. Agents keep the output of other commands for their --gc_delay"
+                .into(),
+        );
+    }
     let Some(archive) = archive else {
-        return program::run(flags, common, |it: &mut Commands| it.set_up(setup)).await;
+        return program::run(flags, common, |it| setup.apply(it)).await;
     };
     let team = teams::of_role(common.settings.role.as_str());
     let upload = uploads::send(&scheduler, team, &archive).await?;
     setup.upload = Some(upload.clone());
     tokio::select! {
-        result = program::run(flags, common, |it: &mut Commands| it.set_up(setup)) => result,
+        result = program::run(flags, common, |it| setup.apply(it)) => result,
         never = uploads::keep(&scheduler, &upload, &archive) => match never {},
     }
 }

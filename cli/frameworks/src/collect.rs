@@ -5,6 +5,7 @@
 
 mod output;
 mod results;
+mod table;
 
 use std::error::Error;
 use std::fs::File;
@@ -18,8 +19,9 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::{JoinHandle, spawn_local};
 use tracing::warn;
 
-pub use self::output::Folder;
+pub use self::output::{Folder, Gap};
 pub use self::results::Pattern;
+pub use self::table::Table;
 use crate::batch_log::{HEAD, MARK, Record};
 
 /// The places that `--log` and `--output` name.

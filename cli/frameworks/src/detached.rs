@@ -1,11 +1,8 @@
-//! Batches that run without their user's computer.
+//! The detached batches of release 1.13, which still run to their end. The scheduler hosts all later ones.
 //!
-//! A detached batch is a job of the scheduler. Its task, the *driver*, is an ordinary `mesos-run` with its state on a
+//! Such a batch is a job of the scheduler. Its task, the *driver*, is an ordinary `mesos-run` with its state on a
 //! volume. Each attempt of the job continues that state, and each further run also repeats the failures. The driver
 //! writes its log into its sandbox, where commands such as `mesos logs` read it.
-
-mod quota;
-mod submit;
 
 use std::error::Error;
 use std::process::ExitCode;
@@ -18,7 +15,6 @@ use model::uploads::Upload;
 use scheduler_formats::status::Status;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::submit::submit;
 use crate::commands::{Commands, Setup};
 use crate::flags::Common;
 use crate::plan::Plan as _;
@@ -30,12 +26,10 @@ pub const LABEL: &str = "mesos.detached";
 /// The batch's log in the driver's sandbox.
 pub const LOG_FILE: &str = "batch.log";
 
-/// The driver's volume, and the state on it.
-const VOLUME: &str = "state";
+/// The state on the driver's volume.
 const STATE_FILE: &str = "state/batch.state";
 
-/// The uploaded folder with the [`Description`], and with the file of `--commands` or `--each_line`.
-const FOLDER: &str = "batch";
+/// The uploaded [`Description`], and the file of `--commands` or `--each_line`.
 const DESCRIPTION_FILE: &str = "batch/description.json";
 const INPUT_FILE: &str = "batch/input";
 
@@ -133,11 +127,12 @@ pub(crate) async fn drive() -> Result<ExitCode, Box<dyn Error>> {
         ..Common::read(Commands::PROGRAM.name, &flags)?
     };
     let setup = Setup {
-        collects: !description.collect.is_empty(),
+        collect: description.collect,
+        user: None,
         upload: description.upload,
         is_confined: description.is_confined,
         input: Some(INPUT_FILE.into()),
         job_run: Some(env::var(RUN_VARIABLE)?.parse()?),
     };
-    program::run(&flags, common, |it: &mut Commands| it.set_up(setup)).await
+    program::run(&flags, common, |it| setup.apply(it)).await
 }

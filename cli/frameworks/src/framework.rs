@@ -17,7 +17,7 @@ use actors::scheduler_driver::{
 };
 use daemon::flags::Flags;
 use daemon::store::{Store, StoreError};
-use messages::v1::{AgentId, FrameworkId, TaskId, TaskState, TaskStatus};
+use messages::v1::{AgentId, FrameworkId, TaskId, TaskStatus};
 use model::Role;
 use model::task_state::TaskStateExt as _;
 use runtime::http::{Help, Request, Responder, Response};
@@ -26,10 +26,11 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tracing::{error, info, warn};
 
 use self::offers::Throttle;
+use crate::Ended;
+use crate::Tally;
 use crate::batch_log::Record;
-use crate::ended::Ended;
 use crate::journal::{Entry, Journal, State};
-use crate::plan::{Plan, Tally};
+use crate::plan::Plan;
 use crate::shell;
 
 /// Interval for repeating the kill of an unwanted task, in case the master fails before it forwards
@@ -337,11 +338,7 @@ impl<P: Plan> Framework<P> {
         self.change(context, |state, now| {
             state.id = None;
             for task in state.tasks.clear() {
-                let lost = Ended::Lost {
-                    state: TaskState::TaskGone,
-                    message: "the framework was removed".to_owned(),
-                };
-                state.plan.ended(&task, &lost, now);
+                state.plan.ended(&task, &Ended::with_framework(), now);
             }
         });
     }

@@ -15,11 +15,12 @@ use scheduler_core::state::State;
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 
-use crate::ended::Ended;
+use crate::Ended;
 use crate::flags::{COMMON, definitions};
-use crate::plan::{Needs, Plan, Run, program};
-use crate::tasks::{Task, Tasks};
+use crate::plan::{Plan, program};
 use crate::workloads::{Workloads, put};
+use crate::{Needs, Run};
+use crate::{Task, Tasks};
 
 pub use job::{BadJob, Every, Job, When, check};
 use stored::Stored;

@@ -12,9 +12,9 @@ use std::time::Duration;
 use daemon::store::{Store, StoreError};
 use serde::{Deserialize, Serialize};
 
-use crate::ended::{Circumstances, Ended};
 use crate::plan::Plan;
-use crate::tasks::{Task, Tasks};
+use crate::{Circumstances, Ended};
+use crate::{Task, Tasks};
 
 /// Version of the appended lines. The second has added the circumstances of an end.
 const FORMAT: u32 = 2;

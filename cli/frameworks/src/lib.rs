@@ -9,14 +9,13 @@
 //! Each has a [`Plan`], a pure state machine that decides what to run. The actor [`Framework`]
 //! launches and monitors the tasks for all of them. It stores each step before performing it, so a
 //! framework that was killed continues after a restart. The plans for services and jobs wrap the
-//! scheduler's core, [`scheduler_core::Scheduler`], which makes their decisions (`workloads.rs`).
+//! scheduler's core, [`scheduler_core::Scheduler`], which makes their decisions (`workloads.rs`). That of a batch is the
+//! scheduler's engine, [`scheduler_batch::Commands`].
 
 mod batch;
-pub mod batch_log;
 pub mod collect;
 pub mod commands;
 pub mod detached;
-mod ended;
 mod flags;
 mod former_paths;
 mod framework;
@@ -28,15 +27,14 @@ mod program;
 mod progress_bar;
 pub mod services;
 mod shell;
+mod submit;
 mod suitable_agents;
-mod tasks;
 mod workloads;
 
-pub use ended::{Circumstances, Ended};
 #[doc(hidden)]
 pub use former_paths::*;
 pub use framework::{Framework, Settings};
 pub use journal::State;
-pub use plan::{Needs, Plan, Run, Tally};
+pub use plan::Plan;
 pub use program::{jobs_main, main, run_main, services_main};
-pub use tasks::{Task, Tasks};
+pub use scheduler_batch::{Circumstances, Ended, Needs, Run, Tally, Task, Tasks, batch_log};

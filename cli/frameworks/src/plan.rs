@@ -6,15 +6,11 @@ use std::time::Duration;
 
 use daemon::flags::{Flag, Flags, Program};
 use messages::v1::{self, Label, Offer, TaskInfo};
-use model::batch::Progress;
-use model::resources::advice;
-use model::{AgentId, Resources, Role};
+use model::AgentId;
+use scheduler_batch::batch_log::Record;
+use scheduler_batch::{Circumstances, Ended, Needs, Run, Tally, Task, Tasks};
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
-
-use crate::batch_log::Record;
-use crate::ended::{Circumstances, Ended};
-use crate::tasks::{Task, Tasks};
 
 /// Decides what to run. The framework stores the plan after each change.
 ///
@@ -182,89 +178,5 @@ pub(crate) const fn program(name: &'static str, flags: &'static [&'static [Flag]
         environment_prefix: "FRAMEWORK_",
         arguments: "",
         flags,
-    }
-}
-
-/// The progress of a batch, in numbers of commands.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Tally {
-    /// All of them.
-    pub total: usize,
-    /// Those with a result.
-    pub done: usize,
-    /// Those whose result is a failure.
-    pub failed: usize,
-    /// Those with a task.
-    pub running: usize,
-}
-
-impl Tally {
-    pub(crate) const fn progress(self) -> Progress {
-        Progress {
-            done: self.done.saturating_sub(self.failed),
-            running: self.running,
-            waiting: self.total.saturating_sub(self.done + self.running),
-            failed: self.failed,
-        }
-    }
-}
-
-/// A command to run as a task.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Run {
-    /// Name of the command, service or job that it belongs to.
-    pub name: String,
-    /// Shell command.
-    pub command: String,
-    /// Required resources.
-    pub needs: Needs,
-}
-
-/// Required resources of a task, written as `cpus:0.5;mem:64`.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
-pub struct Needs {
-    text: String,
-    resources: Resources,
-}
-
-impl Needs {
-    /// Returns the resources as the user wrote them.
-    pub fn text(&self) -> &str {
-        &self.text
-    }
-
-    /// Returns the resources.
-    pub fn resources(&self) -> &Resources {
-        &self.resources
-    }
-}
-
-impl TryFrom<String> for Needs {
-    type Error = String;
-
-    fn try_from(text: String) -> Result<Self, Self::Error> {
-        let failed = |reason: String| format!("Failed to parse resources '{text}': {reason}");
-        if let Some(advice) = advice(&text) {
-            return Err(failed(advice));
-        }
-        let resources = Resources::parse(&text, &Role::any());
-        let resources = resources.map_err(|error| failed(error.to_string()))?;
-        Ok(Self { text, resources })
-    }
-}
-
-impl From<Needs> for String {
-    fn from(needs: Needs) -> Self {
-        needs.text
-    }
-}
-
-impl Default for Needs {
-    /// Returns a tenth of a CPU and 32 MB.
-    fn default() -> Self {
-        let text = "cpus:0.1;mem:32".to_owned();
-        let resources = Resources::parse(&text, &Role::any()).unwrap_or_default();
-        Self { text, resources }
     }
 }

@@ -15,15 +15,16 @@ use daemon::{interrupted, load_flags_with_help, log_ignored, reload_flags};
 use runtime::{Handle, Node, NodeConfig, Placement, World};
 use tracing::{Level, warn};
 
+use crate::Needs;
+use crate::Tasks;
 use crate::collect::Destinations;
 use crate::commands::Commands;
 use crate::flags::Common;
 use crate::framework::Framework;
 use crate::jobs::Jobs;
 use crate::journal::{Journal, State};
-use crate::plan::{Needs, Plan};
+use crate::plan::Plan;
 use crate::services::Services;
-use crate::tasks::Tasks;
 use crate::{batch, missing_file, progress_bar, suitable_agents};
 
 /// Exit status if a task of the framework has failed.

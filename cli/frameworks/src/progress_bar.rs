@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use crate::plan::Tally;
+use crate::Tally;
 
 /// Minimum time between two drawings.
 const DRAW_INTERVAL: Duration = Duration::from_millis(100);

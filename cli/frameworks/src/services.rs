@@ -17,11 +17,12 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tracing::warn;
 
-use crate::ended::Ended;
+use crate::Ended;
 use crate::flags::{COMMON, definitions};
-use crate::plan::{Needs, Plan, Run, program};
-use crate::tasks::{Task, Tasks};
+use crate::plan::{Plan, program};
 use crate::workloads::{Workloads, task_id};
+use crate::{Needs, Run};
+use crate::{Task, Tasks};
 
 use rollout::{Connection, Stage};
 use stored::Stored;

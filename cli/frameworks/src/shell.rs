@@ -1,6 +1,7 @@
 //! Shell commands from a file, or from the arguments of the program.
 
 use daemon::text_file::{LineError, TextFile};
+pub(crate) use scheduler_batch::shell::{argument, quote};
 
 /// Returns a command for each line. As in a script, one that ends with a backslash goes on in the next.
 /// `on_doubt` gets the lines that look like half a command. They run as they are.
@@ -95,31 +96,6 @@ pub(crate) fn unquoted(script: &str) -> String {
         scanner.scan(line);
     }
     scanner.unquoted
-}
-
-/// Returns the shell command that runs a program with exactly these arguments.
-pub(crate) fn quote(words: &[String]) -> String {
-    let quoted = words.iter().enumerate().map(|(index, word)| {
-        // The shell would take a first word with `=` for a variable.
-        match index == 0 && word.contains('=') {
-            true => in_quotes(word),
-            false => argument(word),
-        }
-    });
-    quoted.collect::<Vec<_>>().join(" ")
-}
-
-/// Returns a text as one argument of a shell command.
-pub(crate) fn argument(text: &str) -> String {
-    let is_plain = |it: char| it.is_ascii_alphanumeric() || "_-+./:,@%=".contains(it);
-    match !text.is_empty() && text.chars().all(is_plain) {
-        true => text.to_owned(),
-        false => in_quotes(text),
-    }
-}
-
-fn in_quotes(text: &str) -> String {
-    format!("'{}'", text.replace('\'', r"'\''"))
 }
 
 #[cfg(test)]

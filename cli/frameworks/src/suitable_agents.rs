@@ -9,8 +9,9 @@ use model::{Resources, Role};
 use runtime::Handle;
 use tokio::sync::watch;
 
+use crate::Needs;
 use crate::framework::Framework;
-use crate::plan::{Needs, Plan};
+use crate::plan::Plan;
 
 /// Minimum time between two requests to the master.
 const INTERVAL: Duration = Duration::from_secs(2);

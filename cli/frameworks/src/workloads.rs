@@ -16,9 +16,9 @@ use scheduler_core::state::{Agent, Goal, Instance, Revision, State, Workload};
 use scheduler_core::{Config, Effect, Input, Name, Scheduler, Timestamp, Version};
 use serde::{Deserialize, Serialize};
 
-use crate::ended::Ended;
-use crate::plan::{Needs, Run};
-use crate::tasks::{Task, Tasks};
+use crate::Ended;
+use crate::{Needs, Run};
+use crate::{Task, Tasks};
 
 use stored::{Stored, StoredTask};
 

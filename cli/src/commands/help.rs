@@ -17,11 +17,12 @@ const NAME_WIDTH: usize = 13;
 const MIN_TEXT_WIDTH: usize = 20;
 
 /// The commands that are separate programs, with their descriptions.
-pub(super) const PROGRAMS: [(&str, &str); 4] = [
+pub(super) const PROGRAMS: [(&str, &str); 5] = [
     (
         "run",
         "Runs one command or thousands, and prints their output",
     ),
+    ("submit", "Sends a script to run later, and prints its ID"),
     (
         "execute",
         "Runs a task or a group of tasks, as in Apache Mesos",
@@ -44,7 +45,7 @@ const GROUPS: [(&str, &str); 10] = [
         "Find and fix a problem",
         "why doctor inspect exec attach kill abandon trace actors",
     ),
-    ("Run commands until they end", "run execute"),
+    ("Run commands until they end", "run submit wait execute"),
     (
         "Operate machines",
         "agents masters drain deactivate reactivate rebalance maintenance",
@@ -111,6 +112,7 @@ trace
 trigger shop/report -- --month=12
 unreserve node1 db
 volumes create node1 db orders --size=1GB
+wait sim
 why shop/web";
 
 /// Returns the command with a help that lists its subcommands in groups, and gives each an example.

@@ -25,7 +25,7 @@ use zookeeper::election;
 use zookeeper::health::Candidate;
 
 use crate::agent_name;
-use crate::batches::{self, Batch};
+use crate::batches::{self, Batch, precedence};
 use crate::commands::backup::SESSION_TIMEOUT;
 use crate::commands::{connect, now};
 use crate::output::{note, print_json, print_text};
@@ -64,8 +64,14 @@ pub(crate) struct Tasks {
 impl Tasks {
     fn has_name(&self, task: &Task, batch: Option<&Batch>) -> bool {
         let id = &task.task_id.value;
-        (self.name.as_ref()).is_none_or(|text| is_listed(text, id, &task.name, TaskName::of(task)))
-            || batch.and_then(Batch::framework_id) == Some(&task.framework_id.value)
+        match batch {
+            // The name of a batch doesn't also mean the command of another.
+            Some(batch) if TaskName::of(task).is_none() => {
+                batch.framework_id() == Some(&task.framework_id.value)
+            }
+            _ => (self.name.as_ref())
+                .is_none_or(|text| is_listed(text, id, &task.name, TaskName::of(task))),
+        }
     }
 
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
@@ -127,13 +133,22 @@ impl Tasks {
                 "No agent has the host name or ID '{host}'.{suggestion}"
             ));
         }
+        let target = match &self.name {
+            Some(text) => {
+                precedence::find(cluster, text, &find::all_tasks(&tasks).collect::<Vec<_>>())
+                    .await?
+            }
+            None => None,
+        };
         let batch = match &self.name {
-            Some(text) if batches::has_framework(&frameworks, text) => {
+            Some(text) if target.is_none() && batches::has_framework(&frameworks, text) => {
                 batches::find(cluster, text).await?
             }
             _ => None,
         };
-        if let Some(batch) = &batch {
+        if let Some(target) = &target {
+            note(&target.headline());
+        } else if let Some(batch) = &batch {
             note(&format!(
                 "{} {}",
                 batch.name,
@@ -162,7 +177,9 @@ impl Tasks {
                 let state = self.state.as_ref();
                 let (by_host, agent) = (self.host.as_ref(), task.agent_id.value.as_str());
                 let by_framework = self.framework.as_ref();
-                self.has_name(task, batch.as_ref())
+                target
+                    .as_ref()
+                    .map_or_else(|| self.has_name(task, batch.as_ref()), |it| it.owns(task))
                     && state.is_none_or(|state| state_word(task) == plain_state(state))
                     && by_host.is_none_or(|wanted| named.contains(agent) || agent == wanted)
                     && by_framework.is_none_or(|wanted| {

@@ -1,9 +1,12 @@
 //! `mesos logs`.
 
 mod batch;
+mod collection;
 mod file;
 mod follow;
+mod hosted;
 mod output;
+mod results;
 
 use std::error::Error;
 use std::path::PathBuf;
@@ -15,9 +18,10 @@ use messages::v1::Task;
 use messages::v1::master::response::GetTasks;
 use task_names::{TaskName, shown};
 
+use self::collection::Collection;
 use self::file::SandboxFile;
 use self::output::{Closed, Output, Stream};
-use crate::batches;
+use crate::batches::{self, precedence};
 use crate::commands::batch_log;
 use crate::find::{self, TaskArguments};
 use crate::output::note;
@@ -55,7 +59,7 @@ pub(crate) struct Logs {
     #[arg(long, value_name = "FILE", conflicts_with_all = ["previous", "framework"])]
     log: Option<PathBuf>,
     #[command(flatten)]
-    collection: batch::Collection,
+    collection: Collection,
     /// Whether the tasks are the commands of a whole batch.
     #[arg(skip)]
     is_of_batch: bool,
@@ -72,7 +76,7 @@ impl Logs {
             file: Some(file),
             lines: None,
             log: None,
-            collection: batch::Collection::default(),
+            collection: Collection::default(),
             is_of_batch: false,
         }
     }
@@ -90,9 +94,15 @@ impl Logs {
             return self.print(cluster, &task, false, self.lines).await;
         }
         let named = by_name::resolve(cluster, &self.task).await?;
+        if let Some(target) = precedence::meant(cluster, &self.task, &named).await? {
+            return hosted::print(self, cluster, target).await;
+        }
         let batch = batches::meant(cluster, &self.task, &named).await?;
         if self.collection.is_wanted() {
-            return self.collection.run(cluster, batch, self.follow).await;
+            return self
+                .collection
+                .run_former(cluster, batch, self.follow)
+                .await;
         } else if let Some(batch) = batch.filter(|_| !self.previous) {
             return batch::print(self, cluster, batch).await;
         }

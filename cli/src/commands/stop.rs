@@ -1,5 +1,7 @@
 //! `mesos kill` and `mesos teardown`.
 
+mod hosted;
+
 use std::error::Error;
 use std::io::{self, Write as _};
 use std::time::Duration;
@@ -14,7 +16,8 @@ use model::task_reason;
 use scheduler_core::spec::units::parse_duration;
 use task_names::TaskName;
 
-use crate::batches::{self, Batch};
+use crate::batches::target::Target;
+use crate::batches::{self, Batch, precedence};
 use crate::output::hints::quote;
 use crate::output::{note, print_text};
 use crate::scheduler::{Scheduler, by_name};
@@ -25,11 +28,24 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Number of checks after which the user is told why nothing happens.
 const POLLS_BEFORE_NOTE: u32 = 50;
 
-/// Kills a task.
+const GRACE_FOR_BATCH: &str = "--grace-period is for one task, and not for a whole batch.";
+
+/// The error for a task or batch that needs no kill. Among several, it is only a note.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct HasEnded(String);
+
+/// Kills tasks, or cancels batches.
 #[derive(Debug, Args)]
 pub(crate) struct Kill {
     #[command(flatten)]
     task: TaskArguments,
+    /// Further ones.
+    #[arg(value_name = "MORE")]
+    more: Vec<String>,
+    /// Cancels only the waiting commands of a detached batch. Running ones go on.
+    #[arg(long, conflicts_with_all = ["grace_period", "framework"])]
+    waiting: bool,
     /// Time between SIGTERM and SIGKILL, such as `10secs`. By default the task's own, or 3 seconds.
     #[arg(long, value_parser = parse_duration)]
     grace_period: Option<Duration>,
@@ -37,15 +53,89 @@ pub(crate) struct Kill {
 
 impl Kill {
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
-        let named = by_name::resolve(cluster, &self.task).await?;
-        if let Some(batch) = batches::meant(cluster, &self.task, &named).await? {
-            return self.cancel(cluster, batch).await;
+        let names: Vec<_> = [&self.task.task]
+            .into_iter()
+            .chain(&self.more)
+            .cloned()
+            .collect();
+        let found = if self.task.has_framework() {
+            names.iter().map(|_| Ok(None)).collect()
+        } else {
+            let tasks = cluster.tasks().await?;
+            precedence::find_all(
+                cluster,
+                &names,
+                &find::all_tasks(&tasks).collect::<Vec<_>>(),
+            )
+            .await?
+        };
+        let (mut cancelled, mut failures) = (Vec::new(), 0);
+        for (name, found) in names.iter().zip(found) {
+            let result = match found {
+                Ok(Some(target)) => self
+                    .kill_hosted(cluster, target)
+                    .await
+                    .map(|it| cancelled.extend(it)),
+                Ok(None) => self.kill_other(cluster, &self.task.with_name(name)).await,
+                Err(ambiguity) => Err(ambiguity.into()),
+            };
+            match result {
+                Ok(()) => {}
+                Err(error) if self.more.is_empty() => return Err(error),
+                Err(error) => {
+                    note(&error.to_string());
+                    failures += usize::from(!error.is::<HasEnded>());
+                }
+            }
         }
-        let task = by_name::task_to_kill(cluster, &self.task, named).await?;
+        hosted::await_ends(cluster, cancelled.iter().map(Target::key).collect()).await;
+        match failures {
+            0 => Ok(()),
+            _ => Err(format!("{failures} of {} could not be killed.", names.len()).into()),
+        }
+    }
+
+    /// Kills a task, or cancels a batch that is a framework of its own.
+    async fn kill_other(
+        &self,
+        cluster: &Cluster,
+        arguments: &TaskArguments,
+    ) -> Result<(), Box<dyn Error>> {
+        let text = &arguments.task;
+        if self.waiting {
+            return Err(format!(
+                "--waiting needs a detached batch of release 1.14 or later, and '{text}' is none."
+            )
+            .into());
+        }
+        let named = by_name::resolve(cluster, arguments).await?;
+        if let Some(batch) = batches::meant(cluster, arguments, &named).await? {
+            return self.cancel(cluster, batch, text).await;
+        }
+        let task = by_name::task_to_kill(cluster, arguments, named).await?;
+        // A removed batch's name may be the start of the IDs of another batch's tasks.
+        if precedence::is_hosted(&task) && task.task_id.value != *text && !arguments.has_framework()
+        {
+            let id = &task.task_id.value;
+            return Err(format!(
+                "No batch is called '{text}'. If you mean the task {id}, give its whole ID."
+            )
+            .into());
+        }
+        self.kill_task(cluster, task, text).await
+    }
+
+    /// Kills a task, and waits until it has ended.
+    async fn kill_task(
+        &self,
+        cluster: &Cluster,
+        task: Task,
+        text: &str,
+    ) -> Result<(), Box<dyn Error>> {
         if !find::is_active(&task) {
             let last = task.statuses.last().map(task_reason::describe);
             let last = last.unwrap_or_default();
-            return Err(format!("'{}' has ended already. {last}", self.task.task).into());
+            return Err(HasEnded(format!("'{text}' has ended already. {last}")).into());
         }
         let kill_policy = self.grace_period.map(|grace| KillPolicy {
             grace_period: Some(DurationInfo {
@@ -98,13 +188,18 @@ impl Kill {
         Ok(())
     }
 
-    async fn cancel(&self, cluster: &Cluster, mut batch: Batch) -> Result<(), Box<dyn Error>> {
+    async fn cancel(
+        &self,
+        cluster: &Cluster,
+        mut batch: Batch,
+        text: &str,
+    ) -> Result<(), Box<dyn Error>> {
         if self.grace_period.is_some() {
-            return Err("--grace-period is for one task, and not for a whole batch.".into());
+            return Err(GRACE_FOR_BATCH.into());
         } else if batch.is_over() && batch.registered().is_none() {
-            return Err(format!("'{}' has ended already.", batch.name).into());
+            return Err(HasEnded(format!("'{}' has ended already.", batch.name)).into());
         }
-        batch.check_name(cluster, &self.task.task).await?;
+        batch.check_name(cluster, text).await?;
         batch.cancel(cluster).await?;
         if batch.job.is_some() {
             note(&format!(

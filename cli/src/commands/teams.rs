@@ -19,7 +19,7 @@ use super::logins::{invitation, own_gateway, warn_of_namesakes};
 use super::quota::{Bounds, parse_bounds, remove_if_set, set_limit};
 use crate::output::{print_hint, print_text};
 use crate::roster::await_applied;
-use crate::scheduler::Scheduler;
+use crate::scheduler::{Scheduler, SchedulerError};
 use crate::table::table;
 
 /// The member of a new team for which none is named.
@@ -59,7 +59,7 @@ enum Change {
         #[arg(required = true)]
         members: Vec<String>,
     },
-    /// Deletes a team that has no members, services, jobs, volumes or secrets.
+    /// Deletes a team that has no members, services, jobs, batches, volumes or secrets.
     Delete {
         /// The team.
         team: String,
@@ -214,10 +214,15 @@ async fn delete(team: &str, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
     let scheduler = Scheduler::new(cluster);
     for (list, key, command) in [
         ("workloads", "name", "status"),
+        ("batches", "name", "status --all"),
         ("volumes", "service", "volumes"),
         ("secrets", "name", "secret"),
     ] {
-        let all: Vec<Value> = scheduler.get(list).await?;
+        let all: Vec<Value> = match scheduler.get(list).await {
+            // A scheduler of release 1.13 hosts no batches.
+            Err(SchedulerError::Refused { status: 404, .. }) if list == "batches" => Vec::new(),
+            all => all?,
+        };
         let mut names = all.iter().filter_map(|it| it.get(key)?.as_str());
         if let Some(name) = names.find(|it| it.split('/').next() == Some(team)) {
             return Err(format!(

@@ -1,6 +1,7 @@
 //! `mesos why`.
 
 mod batch;
+mod hosted;
 mod offers;
 pub(super) mod task;
 mod workload;
@@ -15,7 +16,7 @@ use messages::v1::master::response::GetTasks;
 use self::offers::explain_framework;
 use self::task::explain_task;
 use crate::ask_agents::ended_tasks;
-use crate::batches::{self, results};
+use crate::batches::{self, precedence, results};
 use crate::commands::batch_log;
 use crate::find::{self, TaskArguments};
 use crate::output::{note, print_text};
@@ -49,6 +50,9 @@ impl Why {
         }
         let arguments = TaskArguments::named(self.name.clone());
         let named = by_name::resolve(cluster, &arguments).await?;
+        if let Some(target) = precedence::meant(cluster, &arguments, &named).await? {
+            return print_text(&hosted::explain(cluster, target).await?);
+        }
         if let Some(batch) = batches::meant(cluster, &arguments, &named).await? {
             return print_text(&batch::explain(cluster, batch).await?);
         }

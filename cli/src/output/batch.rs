@@ -1,4 +1,4 @@
-//! Formats the status of a batch.
+//! Formats the status of a batch that is a framework of its own.
 
 use std::fmt::Write as _;
 
@@ -10,7 +10,7 @@ use crate::batches::results::Outcome;
 use crate::table::table;
 
 /// Maximum number of failed commands to list.
-const MAX_FAILURES: usize = 10;
+pub(super) const MAX_FAILURES: usize = 10;
 
 /// Returns the name, kind and state of a batch.
 pub(crate) fn row(batch: &Batch, progress: Option<Progress>) -> [String; 3] {

@@ -18,6 +18,7 @@ use super::launches::{self, Launch};
 use super::owners::Owners;
 use super::{Scheduler, id, recorded};
 use crate::ask_agents::ended_tasks;
+use crate::batches::precedence;
 use crate::find::{TaskArguments, all_tasks, is_active};
 use crate::output::hints::quote;
 use crate::output::{note, some_of};
@@ -236,7 +237,11 @@ pub(crate) async fn one_task(
     cluster: &Cluster,
     arguments: &TaskArguments,
 ) -> Result<Task, Box<dyn Error>> {
-    let selected = match resolve(cluster, arguments).await? {
+    let named = resolve(cluster, arguments).await?;
+    if let Some(target) = precedence::meant(cluster, arguments, &named).await? {
+        return target.task().await;
+    }
+    let selected = match named {
         Named::Workloads(selected) => selected,
         Named::Other(tasks) => return arguments.find_among(cluster, tasks).await,
     };

@@ -57,6 +57,7 @@ impl Senders {
         // The messages of the crates `group-network`, `transfers` and `extensions` with which agents answer a scheduler.
         (agents.0).extend(["mesos.networks.v1.Report", "mesos.volumes.v1.Described"]);
         (agents.0).extend(["mesos.images.v1.Resolved", "mesos.images.v1.Released"]);
+        (agents.0).extend(["mesos.results.v1.Holdings", "mesos.results.v1.Found"]);
         if actor == "master" {
             AgentToMaster::visit(agents);
             ClientToAuthenticator::visit(agents);

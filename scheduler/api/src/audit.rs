@@ -83,6 +83,14 @@ impl Entry {
         }
     }
 
+    /// Logs a change of a batch that was stored.
+    pub(crate) fn batch_changed(&self, name: Option<&scheduler_core::Name>) {
+        let (author, call, batch) = (&self.author, &self.call, name.map(|it| it.as_str()));
+        if !self.is_read {
+            info!(author, call, batch, "audit: a client makes a change");
+        }
+    }
+
     /// Logs a refused change, or a read that the rules forbid. Other reasons may quote the body.
     pub(crate) fn refused(&self, error: &Error) {
         let (author, call, status) = (&self.author, &self.call, error.status);

@@ -6,11 +6,13 @@
 //! | module | paths | used by |
 //! | --- | --- | --- |
 //! | `native` | `/v1` | the `mesos` command and the pages' buttons |
+//! | `batches` | `/v1/batches` | the same, for detached batches. Their own actor answers these |
 //! | `marathon` | `/v2` | Marathon's clients |
 //! | `chronos` | `/scheduler`, `/v1/scheduler` | Chronos' clients |
-//! | `pages` | `/`, `/ui`, `/services`, `/jobs`, `/deployments`, `/output` | browsers |
+//! | `pages` | `/`, `/ui`, `/services`, `/jobs`, `/batches`, `/deployments`, `/output` | browsers |
 
 mod audit;
+mod batches;
 mod call;
 mod chronos;
 mod error;
@@ -32,6 +34,7 @@ use error::Dialect;
 use submission::Reply;
 
 pub use audit::FORWARDED_FOR;
+pub use batches::{BATCHES, BatchCall};
 pub use marathon::events::{EventStreams, StreamId};
 pub use submission::{Abdicate, Follow, LeaderMailbox, Stored, Submit};
 
@@ -130,7 +133,10 @@ pub fn routes(backend: &Arc<dyn Backend>, leader: &LeaderMailbox) -> Vec<Route> 
             }),
         }
     };
-    let apis = ROUTES.iter().map(route).chain([events]);
+    let apis = ROUTES
+        .iter()
+        .map(route)
+        .chain([events, batches::route(backend, leader)]);
     apis.chain(pages::routes(backend, leader)).collect()
 }
 

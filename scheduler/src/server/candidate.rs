@@ -16,6 +16,7 @@ use tokio::time::timeout;
 use tracing::{error, info, warn};
 use zookeeper::election::{Candidacy, Masters, ZooKeeperDetector};
 
+use super::batches::Batches;
 use super::empty_start::EmptyStart;
 use super::forward::{forward, unavailable};
 use super::health::Wait;
@@ -23,7 +24,7 @@ use super::leader::{self, Leader, Rivals};
 use super::migration::{MigrationStep, OlderSchedulers};
 use super::options::{authority, url};
 use super::proxies::ListProxies;
-use super::store::{Pending, Store};
+use super::store::{Pending, SharedStore, Store};
 use super::view::View;
 use super::{Options, PROGRAM, Ports};
 
@@ -89,7 +90,7 @@ impl Candidate {
         });
         Self {
             options,
-            store: ports.store,
+            store: Arc::new(SharedStore::new(ports.store)),
             view,
             ended,
             candidates: Arc::new(ArcSwap::from_pointee(vec![(&own).into()])),
@@ -304,7 +305,8 @@ impl Candidate {
         records: Result<Records, String>,
         context: &Context<'_, Self>,
     ) -> Result<(), Box<dyn std::error::Error>> {
-        let state = records::load(&records?)?;
+        let mut records = records?;
+        let mut state = records::load(&records)?;
         let core = &self.options.core;
         // With roles for groups, the framework keeps those of all volumes.
         if core.groups.roles.is_empty()
@@ -318,7 +320,17 @@ impl Candidate {
             .into());
         }
         info!(workloads = state.workloads.len(), "this scheduler leads");
+        let uploads = std::mem::take(&mut state.batch_uploads);
+        self.view
+            .batch_uploads
+            .store(Arc::new(uploads.into_iter().collect()));
         self.view.snapshot.store(Arc::new(state.clone()));
+        records.retain(|key, _| key.starts_with(records::BATCH_PREFIX));
+        let is_restored =
+            (state.restored.iter()).any(|it| it.is_looking(context.wall_time().into()));
+        let (store, view) = (Arc::clone(&self.store), Arc::clone(&self.view));
+        let batches = Batches::new(&self.options, records, is_restored, store, view, context);
+        context.spawn(scheduler_api::BATCHES, batches, Placement::OwnThread)?;
         let url = url(&self.view.info().leader, context.node());
         let (store, view) = (Arc::clone(&self.store), Arc::clone(&self.view));
         let leader = Leader::new(&self.options, url, state, store, view, context);

@@ -4,8 +4,11 @@
 //! | --- | --- | --- |
 //! | `Candidate`, in each process | stands for election, publishes the routes, and spawns the leader | `PassOn`, `Failed` |
 //! | `Leader`, in the elected one | feeds the core of `scheduler-core`, and stores its writes in the [`Store`] | `Submit`, `Follow`, `Abdicate`, `Rivals`, `Reported`, `Introduced`, `ListProxies`, the networks' `Report` |
+//! | `Batches`, in the elected one | feeds the core of `scheduler-batch`, and stores its writes in the same store | `BatchCall`, `PoolEvent`, the agents' `Holdings` and `Found` |
+//! | `PoolFramework`, for each role with batches | is that role's framework | `PoolCall` |
 //! | `UploadStore`, in each process | keeps the uploads on this server's disk | `Put`, `Keep`, `ListWanted`, `Read`, `Verify` |
 
+mod batches;
 mod candidate;
 mod effects;
 mod empty_start;
@@ -216,8 +219,11 @@ fn start_uploads(
             group_roles: options.core.groups.roles.clone(),
         },
         named: Box::new(move || {
-            view.is_leading()
-                .then(|| uploads::named_by(&view.snapshot()))
+            view.is_leading().then(|| {
+                let mut named = uploads::named_by(&view.snapshot());
+                named.extend(view.batch_uploads.load().iter().cloned());
+                named
+            })
         }),
     };
     let store = uploads::UploadStore::new(settings, Box::new(uploads::Folder::within(work_dir)));

@@ -198,7 +198,7 @@ pub struct Options {
     pub(super) common: Common,
     pub(super) core: Config,
     pub(super) login: Login,
-    public_url: Option<String>,
+    pub(super) public_url: Option<String>,
     master_public_url: Option<String>,
     pub(super) work_dir: Option<PathBuf>,
     pub(super) zk: Option<ZkUrl>,
@@ -213,8 +213,8 @@ pub struct Options {
     detector: Option<Arc<dyn Detector>>,
     pub(super) auditor: Auditor,
     pub(super) name: String,
-    user: String,
-    failover_timeout: Duration,
+    pub(super) user: String,
+    pub(super) failover_timeout: Duration,
     default_network: Option<String>,
 }
 

@@ -1,11 +1,13 @@
 //! The data that the actors publish for the threads that serve HTTP.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::UNIX_EPOCH;
 
 use arc_swap::ArcSwapOption;
 use daemon::{Authorization, SharedSnapshot};
+use model::uploads::Upload;
 use runtime::metrics::Metrics;
 use scheduler_core::Timestamp;
 use scheduler_core::access::Rights;
@@ -23,6 +25,8 @@ pub(super) struct View {
     principal: Option<String>,
     /// The latest stored state.
     pub(super) snapshot: SharedSnapshot<State>,
+    /// The uploads of the detached batches.
+    pub(super) batch_uploads: SharedSnapshot<BTreeSet<Upload>>,
     /// The URL of the master, while the framework is subscribed.
     pub(super) master_url: ArcSwapOption<String>,
     pub(super) health: Health,
@@ -36,6 +40,7 @@ impl View {
             authorization: options.common.authorization.clone(),
             principal: options.core.principal.clone(),
             snapshot: SharedSnapshot::default(),
+            batch_uploads: SharedSnapshot::default(),
             master_url: ArcSwapOption::empty(),
             health: Health::default(),
             is_leading: AtomicBool::new(false),
@@ -44,6 +49,8 @@ impl View {
         daemon::metrics::describe(metrics, super::workload_metrics::DESCRIPTIONS);
         // Followers have these too, although only a leader has streams.
         metrics.gauge("scheduler/event_streams");
+        daemon::metrics::describe(metrics, super::batches::metrics::DESCRIPTIONS);
+        super::batches::metrics::Gauges::new(metrics);
         metrics.counter("scheduler/event_streams_refused");
         // As for the routes, this is the machine's clock also in a simulation.
         let now = || Timestamp::from(UNIX_EPOCH.elapsed().unwrap_or_default());

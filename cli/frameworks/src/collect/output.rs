@@ -14,7 +14,7 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep};
 
 use super::results::{self, Gaps, Pattern};
-use crate::batch_log::Record;
+use crate::batch_log::{LastRun, Record};
 use crate::program::caution;
 
 /// The files of a sandbox, which are also the extensions of their copies.
@@ -38,7 +38,7 @@ const MAX_WARNINGS: usize = 10;
 
 /// The folder of `--output`.
 pub struct Folder {
-    path: PathBuf,
+    pub(super) path: PathBuf,
     /// The results to copy besides the output.
     patterns: Vec<Pattern>,
     warnings: Cell<usize>,
@@ -46,6 +46,14 @@ pub struct Folder {
     digits: usize,
     /// Time since when an agent's files can't be read, by its ID.
     outages: RefCell<BTreeMap<String, Instant>>,
+}
+
+/// The reason why a folder lacks the output of a command.
+pub struct Gap {
+    /// The ID of the command's last task, unless that was lost.
+    pub task: Option<String>,
+    /// Whether the agent says that it has removed the sandbox.
+    pub is_removed: bool,
 }
 
 impl Folder {
@@ -112,62 +120,100 @@ impl Folder {
     /// If some output is missing. The text ends with `advice` if another try may succeed.
     pub async fn fetch_all(
         self,
-        mut records: UnboundedReceiver<Record>,
+        records: UnboundedReceiver<Record>,
         cluster: &Cluster,
         advice: &str,
     ) -> Result<(), String> {
-        let (folder, missing) = (&self, &Cell::new(0));
-        let copying = &RefCell::new(BTreeSet::new());
-        let may_succeed_later = &Cell::new(false);
+        let gaps = self.fetch_each(records, cluster).await;
+        if gaps.is_empty() {
+            return Ok(());
+        }
+        let may_succeed_later = gaps.values().any(|it| it.task.is_some() && !it.is_removed);
+        let advice = if may_succeed_later {
+            format!(". {advice}")
+        } else {
+            String::new()
+        };
+        Err(format!(
+            "--output lacks the output of {} commands{advice}",
+            gaps.len()
+        ))
+    }
+
+    /// Copies the output of each command that the folder lacks. Returns the failures, by the names of their commands.
+    pub async fn fetch_each(
+        &self,
+        mut records: UnboundedReceiver<Record>,
+        cluster: &Cluster,
+    ) -> BTreeMap<String, Gap> {
+        let (copying, gaps) = (
+            &RefCell::new(BTreeSet::new()),
+            &RefCell::new(BTreeMap::new()),
+        );
         let fetch = |record: Record| async move {
+            let name = record.name();
             // A repeated command has two records, whose copies have the same names.
-            while !copying.borrow_mut().insert(record.name.clone()) {
+            while !copying.borrow_mut().insert(name.to_owned()) {
                 sleep(RETRY_DELAY).await;
             }
-            let fetched = folder.fetch(&record, cluster).await;
-            copying.borrow_mut().remove(&record.name);
+            let fetched = self.fetch(&record, cluster).await;
+            copying.borrow_mut().remove(name);
+            gaps.borrow_mut().remove(name);
             if let Err(error) = fetched {
-                let is_removed = matches!(&error, DownloadError::Cluster(it) if it.is_removed());
-                may_succeed_later
-                    .set(may_succeed_later.get() || (record.run.is_some() && !is_removed));
-                missing.set(missing.get() + 1);
-                folder.warn(&format!(
-                    "can't collect the output of {}: {error}",
-                    record.name
-                ));
+                self.warn(&format!("can't collect the output of {name}: {error}"));
+                let gap = Gap {
+                    task: record.run().map(|it| it.task.clone()),
+                    is_removed: matches!(&error, DownloadError::Cluster(it) if it.is_removed()),
+                };
+                gaps.borrow_mut().insert(name.to_owned(), gap);
             }
         };
         let records = stream::poll_fn(|context| records.poll_recv(context));
         records.for_each_concurrent(MAX_DOWNLOADS, fetch).await;
-        let advice = match may_succeed_later.get() {
-            true => format!(". {advice}"),
-            false => String::new(),
+        gaps.take()
+    }
+
+    /// Returns whether it has the output and the results of a command's last run.
+    pub fn has(&self, record: &Record) -> bool {
+        let time_of = |stream| {
+            fs::metadata(self.copy_of(record.name(), stream))
+                .and_then(|it| it.modified())
+                .ok()
         };
-        match missing.get() {
-            0 => Ok(()),
-            count => Err(format!(
-                "--output lacks the output of {count} commands{advice}"
-            )),
-        }
+        let has_results = self.patterns.is_empty() || self.copy_of(record.name(), RESULTS).is_dir();
+        has_results
+            && record.run().is_some_and(|run| {
+                STREAMS
+                    .into_iter()
+                    .all(|it| time_of(it) == Some(end_of(run)))
+            })
+    }
+
+    /// Returns the name of a command's folder of results, or else of its standard output, if the folder has one.
+    pub(super) fn main_copy(&self, name: &str) -> Option<String> {
+        let mut copies = [RESULTS, STREAMS[0]]
+            .into_iter()
+            .map(|it| self.copy_of(name, it));
+        Some(
+            copies
+                .find(|it| it.exists())?
+                .file_name()?
+                .to_string_lossy()
+                .into_owned(),
+        )
     }
 
     async fn fetch(&self, record: &Record, cluster: &Cluster) -> Result<(), DownloadError> {
-        let Some((task, run)) = record.task().zip(record.run.as_ref()) else {
+        let Some((task, run)) = record.task().zip(record.run()) else {
             return Err(
                 io::Error::other("its task was lost, or an earlier release has run it").into(),
             );
         };
-        // A copy has the time of its run, which tells it from that of an earlier run.
-        let ended = Duration::from_millis(run.start_millis.saturating_add(run.millis));
-        let ended = SystemTime::UNIX_EPOCH + ended;
-        let copies = STREAMS.map(|stream| self.copy_of(&record.name, stream));
-        let time_of = |path| fs::metadata(path).and_then(|it| it.modified()).ok();
-        let has_results = self.patterns.is_empty() || self.copy_of(&record.name, RESULTS).is_dir();
-        if has_results && copies.iter().all(|copy| time_of(copy) == Some(ended)) {
+        if self.has(record) {
             return Ok(());
         }
         loop {
-            match self.copy(record, &task, ended, cluster).await {
+            match self.copy(record, &task, end_of(run), cluster).await {
                 Err(DownloadError::Cluster(error)) if self.may_retry(&run.agent, &error) => {
                     sleep(RETRY_DELAY).await;
                 }
@@ -211,11 +257,11 @@ impl Folder {
         };
         // The results of an earlier run must not pass for those of this one.
         if !self.patterns.is_empty() {
-            remove_folder(&self.copy_of(&record.name, RESULTS))?;
+            remove_folder(&self.copy_of(record.name(), RESULTS))?;
         }
         let mut removed = Vec::new();
         for stream in STREAMS {
-            let part = self.copy_of(&record.name, &format!("{stream}.part"));
+            let part = self.copy_of(record.name(), &format!("{stream}.part"));
             let mut file = File::create(&part)?;
             let mut is_found = record.exit().is_none();
             // An agent keeps one older part of a long output.
@@ -234,7 +280,7 @@ impl Folder {
             }
             if is_found {
                 file.set_modified(ended)?;
-                fs::rename(&part, self.copy_of(&record.name, stream))?;
+                fs::rename(&part, self.copy_of(record.name(), stream))?;
             } else {
                 fs::remove_file(&part)?;
                 removed.push(stream);
@@ -260,7 +306,7 @@ impl Folder {
         task: Option<&Task>,
         cluster: &Cluster,
     ) -> Result<(), DownloadError> {
-        let name = &record.name;
+        let name = record.name();
         let (part, whole) = (
             self.copy_of(name, &format!("{RESULTS}.part")),
             self.copy_of(name, RESULTS),
@@ -272,7 +318,7 @@ impl Folder {
             None => Ok(Gaps::default()),
         };
         let gaps = gaps.inspect_err(|_| drop(remove_folder(&part)))?;
-        for pattern in gaps.unmatched.iter().filter(|_| record.finished) {
+        for pattern in gaps.unmatched.iter().filter(|_| !record.has_failed()) {
             self.warn(&format!("{name} has left no '{pattern}' to collect"));
         }
         for path in gaps.skipped {
@@ -287,6 +333,11 @@ impl Folder {
         self.path
             .join(format!("{prefix}-{number:0>digits$}.{extension}"))
     }
+}
+
+/// Returns the time at which a run has ended. Its copies get that time, which tells them from those of an earlier run.
+fn end_of(run: &LastRun) -> SystemTime {
+    SystemTime::UNIX_EPOCH + Duration::from_millis(run.start_millis.saturating_add(run.millis))
 }
 
 fn remove_folder(path: &Path) -> io::Result<()> {

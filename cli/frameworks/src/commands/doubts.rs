@@ -3,7 +3,8 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use super::template::PLACEHOLDER;
+use scheduler_batch::template::PLACEHOLDER;
+
 use crate::shell;
 
 /// Syntax of bash that dash, the `/bin/sh` of Debian and Ubuntu, misreads without failing, and the result there.

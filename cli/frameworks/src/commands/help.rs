@@ -13,7 +13,10 @@ Usage: mesos run [FLAGS] 'SHELL COMMAND'
 
 /// The titles of the groups, and the names of their flags.
 const GROUPS: [(&str, &str); 7] = [
-    ("Many commands", "commands each_line array at_most detach"),
+    (
+        "Many commands",
+        "commands each_line array at_most detach keep",
+    ),
     ("Resources of each command", "cpus mem resources role"),
     ("Surroundings", "file env image workdir shell user"),
     (
@@ -27,7 +30,7 @@ const GROUPS: [(&str, &str); 7] = [
     ("The cluster", "master principal secret"),
     (
         "Rarely needed",
-        "share_executors checkpoint failover_timeout unreachable_timeout transport content_type ip port help version",
+        "script share_executors checkpoint failover_timeout unreachable_timeout transport content_type ip port help version",
     ),
 ];
 
@@ -41,6 +44,30 @@ Examples:
 
 The exit status is 0 if all commands have finished, and 2 if one has not.
 ";
+
+const SUBMIT_HEAD: &str = "\
+Hands a script to the cluster, and prints its ID. The script is copied, and runs as a detached batch.
+
+Usage: mesos submit [FLAGS] SCRIPT [ARGUMENT...]
+
+With --array, it runs once for each number, which it finds in $MESOS_COMMAND_INPUT.
+
+";
+
+const SUBMIT_FLAGS: &str = "cpus mem resources timeout attempts preemptible array at_most \
+                            workdir user env file collect image shell name keep role master";
+
+const SUBMIT_TAIL: &str = "
+`mesos wait ID` ends with the script's exit status, and `mesos logs ID` prints its output.
+`mesos status --word ID...` says running, success or failed. `mesos kill ID...` cancels.
+";
+
+pub(super) fn of_submit(program: &Program) -> String {
+    format!(
+        "{SUBMIT_HEAD}{}{SUBMIT_TAIL}",
+        program.describe(SUBMIT_FLAGS.split(' '))
+    )
+}
 
 pub(super) fn text(program: &Program) -> String {
     let mut text = HEAD.to_owned();

@@ -9,21 +9,18 @@ use std::{env, io};
 use daemon::flags::{Flag, Flags, Secret};
 use daemon::text_file::{self, LineError, TextFile};
 use nix::unistd::{Uid, User};
+use scheduler_batch::commands::Hints;
+use scheduler_batch::definition::{CommandList, Settings, Variables};
+use scheduler_batch::template::{INPUT_VARIABLE, PLACEHOLDER, Template, check_placeholders};
 use scheduler_core::spec::units::megabytes;
 
-use super::job::Job;
-use super::report::Hints;
-use super::template::{INPUT_VARIABLE, PLACEHOLDER, Template, check_placeholders};
-use super::{Commands, default_prefix, doubts};
+use super::{Commands, doubts};
 use crate::flags::duration;
 use crate::program::caution;
 use crate::shell;
 
-/// Number of commands above which they share executors by default.
-const LARGE_BATCH: usize = 100;
-
-/// Maximum number of commands of `--array`.
-const MAX_NUMBERS: usize = 1_000_000;
+/// Maximum size of a list. A longer file is refused before it is read.
+const MAX_FILE_BYTES: u64 = 256 << 20;
 
 /// Maximum size of a line of `--each_line`. Linux takes 128 kB for a variable with its name.
 const MAX_INPUT_BYTES: usize = 100_000;
@@ -61,6 +58,17 @@ pub(super) const FLAGS: &[Flag] = &[
         "detach",
         "Hand the batch to the cluster, and return. Needs --name, by which `mesos status`,\n\
          `logs`, `trigger`, `kill` and `remove` find it.",
+    )
+    .default("false"),
+    Flag::text(
+        "keep",
+        "Time for which a detached batch and its results are kept after its end. By\n\
+         default 7d.",
+    ),
+    Flag::bool(
+        "script",
+        "Be `mesos submit`: copy the script that the first word names, detach, and print\n\
+         only the batch's name.",
     )
     .default("false"),
     Flag::text(
@@ -147,199 +155,201 @@ pub(super) const FLAGS: &[Flag] = &[
     ),
 ];
 
-impl Commands {
-    /// Applies the flags that may change while the batch runs.
-    pub(super) fn read_settings(&mut self, flags: &Flags) -> Result<(), Box<dyn Error>> {
-        self.needs = resources(flags)?.try_into()?;
-        self.attempts = flags.get("attempts")?;
-        self.at_most = flags.get("at_most")?;
-        self.max_failures = flags.get("max_failures")?;
-        self.launch.timeout = duration(flags, "timeout")?;
-        self.launch.forbids_preemption = !flags.get::<bool>("preemptible")?;
-        self.launch.shell = flags.get("shell")?;
-        self.shows_only_output = flags.get::<Option<bool>>("only_output")?.unwrap_or(false);
-        for (name, is_zero) in [
-            ("at_most", self.at_most == Some(0)),
-            ("max_failures", self.max_failures == Some(0)),
-            ("timeout", self.launch.timeout == Some(Duration::ZERO)),
-        ] {
-            if is_zero {
-                let advice = "give 1 or more, or leave it out";
-                return Err(format!("--{name}=0 would run nothing: {advice}").into());
-            }
-        }
-        self.launch.image = flags.get("image")?;
-        self.launch.env.clear();
+/// Applies the flags to a plan. Its commands are read only once, since they may come from a pipe.
+pub(super) fn apply(plan: &mut Commands, flags: &Flags) -> Result<(), Box<dyn Error>> {
+    let mut settings = read_settings(flags, plan.settings())?;
+    let mut shown = flags.shown();
+    // The hints of a driver are read on other computers.
+    shown.retain(|_, _| plan.terminal.job_run.is_none());
+    plan.terminal.hints = Hints {
+        master: shown.remove("master"),
+        log: shown.remove("log"),
+    };
+    plan.terminal.shows_only_output = flags.get::<Option<bool>>("only_output")?.unwrap_or(false);
+    if plan.has_list() {
+        plan.configure(settings);
+        return Ok(());
+    }
+    let retries_failed = plan.take_trigger() || flags.get("retry_failed")?;
+    if retries_failed && !flags.is_given("state") {
+        return Err("--retry_failed needs the --state of the earlier run".into());
+    }
+    let list = read_list(
+        flags,
+        &mut settings,
+        plan.terminal.input.as_deref(),
+        plan.first_command(),
+    )?;
+    if plan.terminal.shows_only_output && list.size()?.commands > 1 {
+        return Err("--only_output is for one command. Collect the output of many by --output=DIR --keep_order".into());
+    }
+    if retries_failed && plan.count() == 0 {
+        caution("--state is new, so --retry_failed runs all commands");
+    }
+    plan.configure(settings);
+    let name: Option<String> = flags.get("name")?;
+    let outdated = plan.set_list(name.as_deref(), &list, retries_failed)?;
+    if outdated > 0 {
+        caution(&format!(
+            "{outdated} commands have finished with another template, and don't run again"
+        ));
+    }
+    Ok(())
+}
+
+/// Reads the flags that may change while a batch runs. `base` has the settings that none of them gives.
+pub(crate) fn read_settings(flags: &Flags, base: &Settings) -> Result<Settings, Box<dyn Error>> {
+    let (image, workdir): (Option<String>, Option<PathBuf>) =
+        (flags.get("image")?, flags.get("workdir")?);
+    if workdir.is_some() && image.is_some() {
+        return Err("--workdir can't be used with --image, which has its own files".into());
+    }
+    let settings = Settings {
+        needs: resources(flags)?.try_into()?,
+        attempts: flags.get("attempts")?,
+        at_most: flags.get("at_most")?,
+        max_failures: flags.get("max_failures")?,
+        timeout: duration(flags, "timeout")?,
+        forbids_preemption: !flags.get::<bool>("preemptible")?,
+        shell: flags.get("shell")?,
+        shares_executors: flags.get("share_executors")?,
         // An image has its own home.
-        if let (None, Some(home)) = (&self.launch.image, home(flags.get("user")?)) {
-            self.launch.env.insert("HOME".to_owned(), home);
+        home: home(flags.get("user")?).filter(|_| image.is_none() && base.user.is_none()),
+        image,
+        env: given_env(flags)?,
+        workdir: workdir.as_deref().map(absolute).transpose()?,
+        collect: if flags.is_given("collect") {
+            flags.get_all("collect")?
+        } else {
+            base.collect.clone()
+        },
+        ..base.clone()
+    };
+    for (name, is_zero) in [
+        ("at_most", settings.at_most == Some(0)),
+        ("max_failures", settings.max_failures == Some(0)),
+        ("timeout", settings.timeout == Some(Duration::ZERO)),
+    ] {
+        if is_zero {
+            let advice = "give 1 or more, or leave it out";
+            return Err(format!("--{name}=0 would run nothing: {advice}").into());
         }
-        self.launch.env.extend(given_env(flags)?);
-        self.launch.has_files = flags.is_given("file") || self.setup.upload.is_some();
-        self.launch.uses_sandbox =
-            self.launch.has_files || flags.is_given("collect") || self.setup.collects;
-        let workdir: Option<PathBuf> = flags.get("workdir")?;
-        if workdir.is_some() && self.launch.image.is_some() {
-            return Err("--workdir can't be used with --image, which has its own files".into());
-        }
-        self.workdir = workdir.as_deref().map(absolute).transpose()?;
-        let mut shown = flags.shown();
-        // The hints of a detached batch are read on other computers.
-        shown.retain(|_, _| !self.is_detached());
-        self.hints = Hints {
-            master: shown.remove("master"),
-            log: shown.remove("log"),
-        };
-        Ok(())
     }
+    Ok(settings)
+}
 
-    /// Reads the commands, and compares them with the stored ones.
-    pub(super) fn read_commands(&mut self, flags: &Flags) -> Result<(), Box<dyn Error>> {
-        let last_run = std::mem::replace(&mut self.job_run, self.setup.job_run);
-        let is_triggered = last_run
-            .zip(self.job_run)
-            .is_some_and(|(last, this)| last != this);
-        let retries_failed = is_triggered || flags.get("retry_failed")?;
-        if retries_failed && !flags.is_given("state") {
-            return Err("--retry_failed needs the --state of the earlier run".into());
-        }
-        let name: Option<String> = flags.get("name")?;
-        // A task's ID can't have the slash of a group.
-        let own_name = name.as_ref().and_then(|it| it.rsplit('/').next());
-        let prefix = own_name.map_or_else(default_prefix, str::to_owned);
-        if prefix != self.prefix && !self.inherited.is_empty() {
-            let name = &self.prefix;
-            return Err(format!("--state has running commands: give their --name={name}").into());
-        }
-        self.prefix = prefix;
-        let jobs = self.read_jobs(flags)?;
-        if self.shows_only_output && jobs.len() > 1 {
-            return Err("--only_output is for one command. Collect the output of many by --output=DIR --keep_order".into());
-        }
-        if retries_failed && self.jobs.is_empty() {
-            caution("--state is new, so --retry_failed runs all commands");
-        }
-        let pairs = self.jobs.iter().zip(&jobs);
-        let outdated = pairs.filter(|(job, new)| job.has_finished() && job.command != new.command);
-        let outdated = outdated.count();
-        let shares: Option<bool> = flags.get("share_executors")?;
-        let is_worth_sharing = jobs.len() > LARGE_BATCH || self.setup.upload.is_some();
-        self.launch.shares_executors = jobs.len() > 1 && shares.unwrap_or(is_worth_sharing);
-        self.set_jobs(jobs, retries_failed)?;
-        if outdated > 0 {
-            caution(&format!(
-                "{outdated} commands have finished with another template, and don't run again"
-            ));
-        }
-        Ok(())
+/// Reads the commands, and an image's arguments. `copy` replaces their file, and `stored` is the first of a `--state`.
+pub(crate) fn read_list(
+    flags: &Flags,
+    settings: &mut Settings,
+    copy: Option<&Path>,
+    stored: Option<&str>,
+) -> Result<CommandList, Box<dyn Error>> {
+    const USAGE: &str = "Give either a command, or a file of --commands. See `mesos run --help`";
+    let sources = ["commands", "each_line", "array"];
+    if sources.iter().filter(|it| flags.is_given(it)).count() > 1 {
+        return Err("Give only one of --commands, --each_line and --array".into());
     }
-
-    fn read_jobs(&mut self, flags: &Flags) -> Result<Vec<Job>, Box<dyn Error>> {
-        const USAGE: &str =
-            "Give either a command, or a file of --commands. See `mesos run --help`";
-        let sources = ["commands", "each_line", "array"];
-        if sources.iter().filter(|it| flags.is_given(it)).count() > 1 {
-            return Err("Give only one of --commands, --each_line and --array".into());
-        }
-        let words = flags.rest();
-        if let Some(path) = flags.get::<Option<PathBuf>>("commands")? {
-            if !words.is_empty() {
-                return Err(USAGE.into());
-            }
-            let on_doubt = |doubt| caution(&format!("'{}': {doubt}", path.display()));
-            let commands = read(&path, self.setup.input.as_deref(), |file| {
-                shell::parse(file, on_doubt)
-            })?;
-            self.warn_of_scripts(&commands);
-            return Ok(commands.into_iter().map(Job::new).collect());
-        }
-        if self.launch.image.is_some() && (words.is_empty() || flags.is_rest_verbatim()) {
-            self.launch.arguments = Some(words.to_vec());
-        } else if words.is_empty() {
+    let words = flags.rest();
+    if let Some(path) = flags.get::<Option<PathBuf>>("commands")? {
+        if !words.is_empty() {
             return Err(USAGE.into());
         }
-        let has_inputs = flags.is_given("each_line") || flags.is_given("array");
-        doubts::check_words(words, flags.within_rest(), has_inputs)?;
-        if let Some(doubt) =
-            doubts::about_words(words, flags.within_rest()).filter(|_| !flags.is_rest_verbatim())
-        {
-            caution(&doubt);
-        }
-        let command = self.command_of(words, flags);
-        match (&self.launch.arguments, &self.launch.shell) {
-            (None, _) => self.warn_of_scripts(std::slice::from_ref(&command)),
-            (Some(_), Some(_)) => {
-                return Err(
-                    "--shell needs a shell command, and not the image's or one after --".into(),
-                );
-            }
-            (Some(_), None) if self.launch.uses_sandbox => caution(
-                "the image's program starts in the image's own folder. The files of --file and --collect are in /mnt/mesos/sandbox",
-            ),
-            (Some(_), None) => {}
-        }
-        let (lines, array): (Option<PathBuf>, Option<String>) =
-            (flags.get("each_line")?, flags.get("array")?);
-        let template = Template::parse(&command);
-        if lines.is_some() || array.is_some() {
-            check_placeholders(&command)?;
-            if let Some(doubt) = doubts::about_template(&command) {
-                caution(&doubt);
-            }
-        }
-        let inputs = match (lines, array) {
-            (None, None) => return Ok(vec![Job::new(command.clone())]),
-            _ if !template.uses_input() => {
-                return Err(format!(
-                    "The command has no {PLACEHOLDER}, so all its runs would be the same. Put \
-                     {PLACEHOLDER} or ${INPUT_VARIABLE} where the line or number belongs"
-                )
-                .into());
-            }
-            (Some(path), _) => read(&path, self.setup.input.as_deref(), |file| {
-                input_lines(file, template.needs_number())
-            })?,
-            (None, Some(array)) => numbers(&array)?,
-        };
-        if template.may_be_in_here_document() {
-            caution(&format!(
-                "in a here-document, {PLACEHOLDER} gets quotes. Write ${INPUT_VARIABLE} there"
-            ));
-        }
-        self.launch.template = Some(template.script());
-        let job = |input: String| Job::new(template.shown(&input)).with_input(input);
-        Ok(inputs.into_iter().map(job).collect())
+        let on_doubt = |doubt| caution(&format!("'{}': {doubt}", path.display()));
+        let commands = read(&path, copy, |file| shell::parse(file, on_doubt))?;
+        warn_of_scripts(&commands, settings, flags);
+        return Ok(CommandList::Lines(commands.join("\n")));
     }
-
-    /// Warns of the first command that would hardly do what was meant.
-    fn warn_of_scripts(&self, scripts: &[String]) {
-        let is_in_empty_folder =
-            self.workdir.is_none() && self.launch.image.is_none() && !self.launch.has_files;
-        let of_program = scripts
-            .first()
-            .filter(|_| is_in_empty_folder)
-            .and_then(|it| doubts::about_program(it));
-        let of_syntax = scripts.iter().find_map(|it| {
-            doubts::about_script(
-                it,
-                matches!(self.launch.shell.as_deref(), None | Some("sh" | "/bin/sh")),
-            )
-        });
-        for doubt in [of_program, of_syntax].into_iter().flatten() {
-            caution(&doubt);
-        }
+    if settings.image.is_some() && (words.is_empty() || flags.is_rest_verbatim()) {
+        settings.arguments = Some(words.to_vec());
+    } else if words.is_empty() {
+        return Err(USAGE.into());
     }
-
-    /// Returns the command in the arguments: a program with its arguments if several words follow `--`, and
-    /// otherwise the words of a shell command.
-    fn command_of(&self, words: &[String], flags: &Flags) -> String {
-        let (joined, quoted) = (words.join(" "), shell::quote(words));
-        match self.jobs.first().map(|job| &job.command) {
-            // The state of an earlier version must still match its command line.
-            Some(stored) if [&joined, &quoted].contains(&stored) => stored.clone(),
-            _ if flags.is_rest_verbatim() && words.len() > 1 => quoted,
-            _ => joined,
+    let has_inputs = flags.is_given("each_line") || flags.is_given("array");
+    doubts::check_words(words, flags.within_rest(), has_inputs)?;
+    if let Some(doubt) =
+        doubts::about_words(words, flags.within_rest()).filter(|_| !flags.is_rest_verbatim())
+    {
+        caution(&doubt);
+    }
+    let command = command_of(flags, stored);
+    match (&settings.arguments, &settings.shell) {
+        (None, _) => warn_of_scripts(std::slice::from_ref(&command), settings, flags),
+        (Some(_), Some(_)) => {
+            return Err(
+                "--shell needs a shell command, and not the image's or one after --".into(),
+            );
         }
+        (Some(_), None) if settings.uses_sandbox() || flags.is_given("file") => caution(
+            "the image's program starts in the image's own folder. The files of --file and --collect are in /mnt/mesos/sandbox",
+        ),
+        (Some(_), None) => {}
+    }
+    if has_inputs {
+        read_inputs(flags, command, copy)
+    } else {
+        Ok(CommandList::One(command))
+    }
+}
+
+/// Checks a template, and reads `--each_line` or `--array` for it.
+fn read_inputs(
+    flags: &Flags,
+    template: String,
+    copy: Option<&Path>,
+) -> Result<CommandList, Box<dyn Error>> {
+    check_placeholders(&template)?;
+    if let Some(doubt) = doubts::about_template(&template) {
+        caution(&doubt);
+    }
+    let parsed = Template::parse(&template);
+    if !parsed.uses_input() {
+        return Err(format!(
+            "The command has no {PLACEHOLDER}, so all its runs would be the same. Put \
+             {PLACEHOLDER} or ${INPUT_VARIABLE} where the line or number belongs"
+        )
+        .into());
+    }
+    if parsed.may_be_in_here_document() {
+        caution(&format!(
+            "in a here-document, {PLACEHOLDER} gets quotes. Write ${INPUT_VARIABLE} there"
+        ));
+    }
+    let Some(path) = flags.get::<Option<PathBuf>>("each_line")? else {
+        let ranges = flags.get("array")?;
+        return Ok(CommandList::Array { template, ranges });
+    };
+    let lines = read(&path, copy, |file| input_lines(file, parsed.needs_number()))?.join("\n");
+    Ok(CommandList::EachLine { template, lines })
+}
+
+/// Warns of the first command that would hardly do what was meant.
+fn warn_of_scripts(scripts: &[String], settings: &Settings, flags: &Flags) {
+    let has_files = settings.upload.is_some() || flags.is_given("file");
+    let is_in_empty_folder = settings.workdir.is_none() && settings.image.is_none() && !has_files;
+    let of_program = scripts
+        .first()
+        .filter(|_| is_in_empty_folder)
+        .and_then(|it| doubts::about_program(it));
+    let is_sh = matches!(settings.shell.as_deref(), None | Some("sh" | "/bin/sh"));
+    let of_syntax = scripts
+        .iter()
+        .find_map(|it| doubts::about_script(it, is_sh));
+    for doubt in [of_program, of_syntax].into_iter().flatten() {
+        caution(&doubt);
+    }
+}
+
+/// Returns the command in the arguments: a program with its arguments if several words follow `--`, and
+/// otherwise the words of a shell command.
+fn command_of(flags: &Flags, stored: Option<&str>) -> String {
+    let words = flags.rest();
+    let (joined, quoted) = (words.join(" "), shell::quote(words));
+    match stored {
+        // The state of an earlier version must still match its command line.
+        Some(stored) if stored == joined || stored == quoted => stored.to_owned(),
+        _ if flags.is_rest_verbatim() && words.len() > 1 => quoted,
+        _ => joined,
     }
 }
 
@@ -369,6 +379,13 @@ fn read(
     copy: Option<&Path>,
     parse: impl FnOnce(&TextFile) -> Result<Vec<String>, LineError>,
 ) -> Result<Vec<String>, String> {
+    let length = std::fs::metadata(path).map_or(0, |it| it.len());
+    if copy.is_none() && length > MAX_FILE_BYTES {
+        let (path, megabytes) = (path.display(), MAX_FILE_BYTES >> 20);
+        return Err(format!(
+            "Can't read '{path}': a list has up to {megabytes} MB. Split it"
+        ));
+    }
     let file = match copy {
         None if path == Path::new("-") => text_file::read_from(io::stdin()),
         _ => text_file::read(copy.unwrap_or(path)),
@@ -405,39 +422,13 @@ fn input_lines(file: &TextFile, needs_number: bool) -> Result<Vec<String>, LineE
     Ok(inputs)
 }
 
-/// Returns the numbers of ranges such as `1-100` or `0-90:10,95`. `001-100` keeps its zeros.
-fn numbers(text: &str) -> Result<Vec<String>, String> {
-    let range = |part: &str| {
-        let (range, step) = part.split_once(':').unwrap_or((part, "1"));
-        let (first, last) = range.split_once('-').unwrap_or((range, range));
-        let width = if first.starts_with('0') {
-            first.len()
-        } else {
-            0
-        };
-        let (first, last) = (first.parse::<u64>().ok()?, last.parse().ok()?);
-        let step = step.parse().ok().filter(|step| *step > 0)?;
-        let all = (first..=last).step_by(step);
-        (first <= last && width <= 20).then(|| all.map(move |it| format!("{it:0width$}")))
-    };
-    let ranges: Option<Vec<_>> = text.split(',').map(str::trim).map(range).collect();
-    let ranges = ranges.ok_or_else(|| {
-        format!("Invalid --array '{text}': write rising ranges, such as 1-100 or 0-90:10,95")
-    })?;
-    let all: Vec<_> = ranges.into_iter().flatten().take(MAX_NUMBERS + 1).collect();
-    match all.len() > MAX_NUMBERS {
-        true => Err(format!("--array has more than {MAX_NUMBERS} numbers")),
-        false => Ok(all),
-    }
-}
-
 /// Returns the variables of `--env`.
-pub(crate) fn given_env(flags: &Flags) -> Result<BTreeMap<String, String>, Box<dyn Error>> {
+fn given_env(flags: &Flags) -> Result<Variables, Box<dyn Error>> {
     let mut all = BTreeMap::new();
     for text in flags.get_all::<String>("env")? {
         all.extend(parse_env(&text)?);
     }
-    Ok(all)
+    Ok(Variables(all))
 }
 
 /// Parses `NAME=VALUE`, the `NAME` of a variable of this process, or a JSON object of names and values.
@@ -479,26 +470,6 @@ fn absolute(workdir: &Path) -> Result<String, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn an_array_has_ranges_steps_and_zeros() {
-        assert_eq!(
-            numbers("0-20:10, 7,08-10").unwrap().join(" "),
-            "0 10 20 7 08 09 10"
-        );
-        for wrong in [
-            "",
-            "3-1",
-            "1-",
-            "-1",
-            "1..3",
-            "1-3:0",
-            "1-9%2",
-            "0-99999999999",
-        ] {
-            assert!(numbers(wrong).is_err(), "{wrong}");
-        }
-    }
 
     #[test]
     fn lines_of_input_stay_as_they_are() {

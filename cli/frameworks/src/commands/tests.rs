@@ -5,8 +5,8 @@ use daemon::store::{MemoryStore, Store as _};
 use messages::v1::task_status::{Reason, Source};
 use messages::v1::{AgentId, TaskState, TaskStatus};
 use model::{Resources, Role};
+use scheduler_batch::commands::{MAX_CRASHES, MAX_REPEATS, MAX_TRIALS};
 
-use super::job::{MAX_CRASHES, MAX_REPEATS};
 use super::*;
 use crate::journal::State;
 
@@ -55,7 +55,7 @@ impl Batch {
             panic!("invalid flags")
         };
         state.plan.resume(&state.tasks);
-        state.plan.set_up(setup);
+        setup.apply(&mut state.plan);
         state.plan.update(&flags).map_err(|it| it.to_string())?;
         let now = Duration::from_secs(1000);
         Ok(Self { state, now })

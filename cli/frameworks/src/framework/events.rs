@@ -1,19 +1,14 @@
 //! The framework's reactions to the events of its master.
 
-use std::time::Duration;
-
 use actors::scheduler_driver::{Refusal, SchedulerActor, SchedulerDriver};
-use messages::v1::task_status::Reason;
 use messages::v1::{AgentId, FrameworkId, Offer, TaskId, TaskState, TaskStatus};
 use model::task_state::TaskStateExt as _;
 use runtime::Context;
+use scheduler_batch::{DETAILS_TIMEOUT, is_end_without_details};
 use tracing::{info, warn};
 
 use super::Framework;
 use crate::plan::Plan;
-
-/// Maximum time to wait for an agent's update of an end that reconciliation has reported.
-const DETAILS_TIMEOUT: Duration = Duration::from_secs(15);
 
 impl<P: Plan> SchedulerActor for Framework<P> {
     fn driver(&mut self) -> &mut SchedulerDriver {
@@ -80,7 +75,6 @@ impl<P: Plan> SchedulerActor for Framework<P> {
             return;
         }
         if P::IS_BATCH && is_end_without_details(&status) {
-            // The agent repeats its own update, which tells the cause and the sandbox.
             context.after(DETAILS_TIMEOUT, move |framework, context| {
                 framework.apply(&status, context);
             });
@@ -140,13 +134,4 @@ impl<P: Plan> Framework<P> {
             self.proceed(context);
         }
     }
-}
-
-/// Returns whether a status is the master's summary of an end that an agent has reported.
-fn is_end_without_details(status: &TaskStatus) -> bool {
-    use TaskState::{TaskFailed, TaskFinished, TaskKilled};
-    matches!(
-        status.reason(),
-        Reason::Reconciliation | Reason::AgentReregistered
-    ) && matches!(status.state(), TaskFinished | TaskFailed | TaskKilled)
 }

@@ -10,8 +10,9 @@ use runtime::Context;
 use tracing::info;
 
 use super::Framework;
+use crate::Needs;
 use crate::journal::State;
-use crate::plan::{Needs, Plan};
+use crate::plan::Plan;
 
 /// Minimum time between two updates of a batch's progress.
 pub(super) const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);

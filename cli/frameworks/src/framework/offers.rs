@@ -8,8 +8,9 @@ use runtime::{Context, Timer};
 use tracing::{info, warn};
 
 use super::Framework;
-use crate::ended::Ended;
-use crate::plan::{Plan, Run};
+use crate::Ended;
+use crate::Run;
+use crate::plan::Plan;
 
 /// Filter duration for the resources of an agent without enough room.
 const REFUSE_TIMEOUT: Duration = Duration::from_secs(5);

@@ -3,17 +3,15 @@
 use std::time::Duration;
 
 use actors::scheduler_driver::Room;
-use messages::v1::{
-    AgentId, CommandInfo, FrameworkId, Offer, OfferId, Resource, TaskId, TaskInfo, TaskState,
-    TaskStatus,
-};
+use messages::v1::{AgentId, FrameworkId, Offer, OfferId, Resource, TaskInfo, TaskStatus};
 use model::Role;
 use tracing::warn;
 
-use crate::ended::{Circumstances, Ended};
+use crate::Run;
+use crate::Tasks;
 use crate::journal::{Entry, State};
-use crate::plan::{Plan, Run};
-use crate::tasks::Tasks;
+use crate::plan::Plan;
+use crate::{Circumstances, Ended};
 
 /// The tasks that were placed on a round of offers.
 #[derive(Default)]
@@ -37,9 +35,7 @@ impl<P: Plan> State<P> {
                 task.name,
                 task.host, "giving up a task on an unreachable agent"
             );
-            let state = TaskState::TaskUnreachable;
-            let message = format!("the agent on {} did not return", task.host);
-            plan.ended(task, &Ended::Lost { state, message }, now);
+            plan.ended(task, &Ended::given_up(&task.host), now);
         }
         plan.tick(tasks, now);
         !lost.is_empty() || before.is_some_and(|before| before != *plan)
@@ -77,17 +73,7 @@ impl<P: Plan> State<P> {
                 let id = tasks.add(&run.name, offer, now);
                 let entry = tasks.get(&id).cloned().map(Entry::Launched);
                 assigned.entries.extend(entry);
-                let mut info = TaskInfo {
-                    name: run.name,
-                    task_id: TaskId { value: id },
-                    agent_id: offer.agent_id.clone(),
-                    resources,
-                    command: Some(CommandInfo {
-                        value: Some(run.command),
-                        ..CommandInfo::default()
-                    }),
-                    ..TaskInfo::default()
-                };
+                let mut info = run.into_task(id, offer, resources);
                 plan.complete(&mut info);
                 infos.push(info);
             }
@@ -161,13 +147,13 @@ mod tests {
     use std::collections::VecDeque;
 
     use daemon::store::{FileStore, MemoryStore, Store as _};
+    use messages::v1::TaskState;
     use model::Resources;
 
     use super::*;
     use crate::Needs;
     use crate::commands::Commands;
     use crate::journal::Journal;
-    use crate::tasks::VISITS;
 
     /// Runs a batch on a cluster with room for half of it, which offers each slot as it becomes free.
     /// Returns the number of tasks that were looked at, and of the bytes that were stored.
@@ -179,7 +165,7 @@ mod tests {
         state.plan.set(texts, Needs::default(), 1).unwrap();
         state.save(&mut FileStore::open(&path).unwrap()).unwrap();
         let (journal, mut rewritten) = (Journal::Append(path.clone()), MemoryStore::default());
-        VISITS.set(0);
+        let visits = Tasks::visits();
 
         let (mut running, mut slots) = (VecDeque::new(), commands / 2);
         while !state.plan.is_over(&state.tasks) {
@@ -202,11 +188,11 @@ mod tests {
             // The rest of `Framework::proceed`.
             assert!(!state.advance(Duration::from_secs(1), now));
             assert_eq!(state.tasks.next_loss(now), None);
-            state.plan.each_wanted(&state.tasks, now).next();
+            state.plan.each_wanted(&state.tasks).next();
             slots = 1;
         }
         assert!(state.plan.succeeded() && rewritten.load().unwrap().is_none());
-        (VISITS.get(), std::fs::read(path).unwrap().len())
+        (Tasks::visits() - visits, std::fs::read(path).unwrap().len())
     }
 
     #[test]

@@ -9,7 +9,7 @@ use scheduler_core::spec::{self, Kind, Repeat, Schedule, Spec, Trigger};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use thiserror::Error;
 
-use crate::plan::Needs;
+use crate::Needs;
 use crate::workloads::{definition, task};
 
 /// Minimum time between two runs of a job.

@@ -1,42 +1,26 @@
-//! Prints or collects the output of a batch's commands.
+//! Prints the output of a batch that is a framework of its own, and collects that of a detached batch of release 1.13.
 
 use std::collections::HashSet;
 use std::error::Error;
-use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::Args;
 use client::cluster::Cluster;
 use frameworks::batch_log::Record;
-use frameworks::collect::{Folder, Pattern};
 use frameworks::detached::Description;
 use messages::v1::{Task, TaskState};
 use tokio::sync::mpsc::unbounded_channel;
 use tokio::time::sleep;
 
-use super::file::Outage;
+use super::collection::{Collection, NEEDS_BATCH};
 use super::{Logs, MAX_MERGED};
 use crate::batches::Batch;
-use crate::batches::results::LogReader;
+use crate::batches::former::LogReader;
 use crate::find::is_active;
+use crate::outage::Outage;
 use crate::output::note;
 
 /// Interval for asking for further results.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-
-/// The flags that copy a batch's output to a folder.
-#[derive(Debug, Clone, Default, Args)]
-pub(super) struct Collection {
-    /// Copies the output and the results of a detached batch to this folder. Skips what is there already.
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["previous", "stderr", "file", "lines", "log"])]
-    output: Option<PathBuf>,
-    /// Copies this file or folder of each command, besides those that `mesos run --collect` has named.
-    #[arg(long, value_name = "PATH", requires = "output")]
-    collect: Vec<Pattern>,
-    /// Gives the numbers in --output leading zeros.
-    #[arg(long, alias = "keep_order", requires = "output")]
-    keep_order: bool,
-}
 
 /// Reads the results of a batch once, or until the batch is over.
 struct Watch<'a> {
@@ -100,19 +84,14 @@ impl<'a> Watch<'a> {
 }
 
 impl Collection {
-    pub(super) const fn is_wanted(&self) -> bool {
-        self.output.is_some()
-    }
-
-    pub(super) async fn run(
+    /// Collects from a detached batch of release 1.13.
+    pub(super) async fn run_former(
         &self,
         cluster: &Cluster,
         batch: Option<Batch>,
         follow: bool,
     ) -> Result<(), Box<dyn Error>> {
-        let (Some(path), Some(batch)) = (&self.output, batch.filter(|it| it.job.is_some())) else {
-            return Err("--output needs the name of a detached batch. `mesos status` lists them. For another batch, give it to `mesos run`".into());
-        };
+        let batch = batch.filter(|it| it.job.is_some()).ok_or(NEEDS_BATCH)?;
         let mut watch = Watch::new(cluster, batch, follow);
         // Only a driver that has a result is sure to have its description.
         let (first, driver) = loop {
@@ -124,14 +103,8 @@ impl Collection {
                 _ => {}
             }
         };
-        let mut patterns = self.collect.clone();
-        for text in Description::download(cluster, &driver).await?.collect {
-            patterns.push(text.parse()?);
-        }
-        let mut folder = Folder::open(path.clone(), patterns)?;
-        if self.keep_order {
-            folder.keep_order(watch.batch.total());
-        }
+        let description = Description::download(cluster, &driver).await?;
+        let folder = self.open(&description.collect, watch.batch.total())?;
         let (sender, receiver) = unbounded_channel();
         let read = async {
             let (sender, mut next) = (sender, Some(first));

@@ -6,19 +6,14 @@ use std::time::Duration;
 use client::cluster::{Cluster, ClusterError, FilePart};
 use messages::v1::Task;
 use task_names::shown;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use super::output::Output;
 use crate::find::is_active;
-use crate::output::note;
-use crate::scheduler::SchedulerError;
+use crate::outage::Outage;
 
 /// Interval for asking for more output.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-
-/// Maximum time to wait for a master or agent while following. By default, a new master waits as
-/// long for its agents.
-const OUTAGE_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Number of times that the master must call a task ended, with a read in between. A new master
 /// knows no task until its agent has returned, and a read succeeds only after that.
@@ -134,41 +129,6 @@ impl SandboxFile<'_> {
             .into(),
             error => error.into(),
         }
-    }
-}
-
-/// A time in which the master or the task's agent doesn't respond.
-#[derive(Default)]
-pub(super) struct Outage {
-    since: Option<Instant>,
-}
-
-impl Outage {
-    /// Returns the error, unless a failover or a restart can cause it and hasn't lasted too long.
-    pub(super) fn tolerate(&mut self, error: Box<dyn Error>) -> Result<(), Box<dyn Error>> {
-        if !is_temporary(&*error) || self.since.is_some_and(|it| it.elapsed() > OUTAGE_TIMEOUT) {
-            return Err(error);
-        }
-        if self.since.is_none() {
-            self.since = Some(Instant::now());
-            let text = error.to_string();
-            note(&format!(
-                "Waiting to go on: {}",
-                text.lines().next().unwrap_or_default()
-            ));
-        }
-        Ok(())
-    }
-}
-
-fn is_temporary(error: &(dyn Error + 'static)) -> bool {
-    match error.downcast_ref() {
-        Some(SchedulerError::Master(error)) => error.is_temporary(),
-        Some(SchedulerError::Refused { status, .. }) => *status >= 500,
-        Some(SchedulerError::Unauthenticated(_)) => false,
-        // A new master lists the scheduler only after a while.
-        Some(_) => true,
-        None => error.downcast_ref().is_some_and(ClusterError::is_temporary),
     }
 }
 

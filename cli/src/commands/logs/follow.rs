@@ -11,9 +11,9 @@ use messages::v1::{Task, TaskState};
 use task_names::shown;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::file::Outage;
 use super::output::Closed;
 use super::{Logs, MAX_MERGED, MISSING_OUTPUT};
+use crate::outage::Outage;
 use crate::output::note;
 use crate::scheduler::by_name::Selected;
 use crate::scheduler::launches::Launch;

@@ -11,17 +11,22 @@ use scheduler_core::{Name, Version};
 use scheduler_formats::status::{CopyAtStake, Receipt, RunInputs, Status};
 use tokio::time::sleep;
 
+use super::batch::{self, Resize};
 use super::rollout::Watch;
 use super::secret;
 use super::sources::assignment;
 use super::subject::{Subject, whole};
-use crate::batches;
+use crate::batches::hosted::{self, Hosted};
+use crate::batches::{self, former};
 use crate::commands::operator::POLL_INTERVAL;
 use crate::output::ask_user;
 use crate::output::hints::quote;
 use crate::output::status::{headline, overview};
 use crate::output::{print_hint, print_text};
 use crate::scheduler::{Scheduler, Selection, Workloads as _};
+
+const FIXED_INPUTS: &str =
+    "A batch keeps its command and its variables. For others, start a new one.";
 
 #[derive(Debug, Args)]
 pub(crate) struct Scale {
@@ -73,6 +78,9 @@ pub(crate) struct Remove {
     /// Confirms that the data in its persistent volumes is destroyed.
     #[arg(long)]
     destroy_volumes: bool,
+    /// Doesn't ask about the results of batches that nobody has collected.
+    #[arg(long)]
+    yes: bool,
     #[command(flatten)]
     watch: Watch,
 }
@@ -89,7 +97,7 @@ pub(crate) struct Abandon {
 
 #[derive(Debug, Args)]
 pub(crate) struct Trigger {
-    /// The job. A detached batch then runs the commands that have failed, or have not run.
+    /// The job. A detached batch then runs the commands that have failed, were cancelled or are lost.
     #[arg(value_parser = whole)]
     pub(super) name: Name,
     /// Returns once the run is due.
@@ -98,6 +106,8 @@ pub(crate) struct Trigger {
     /// Sets a variable for this run.
     #[arg(long, value_name = "NAME=VALUE", value_parser = assignment)]
     env: Vec<(String, String)>,
+    #[command(flatten)]
+    resize: Resize,
     /// Words that follow the job's command. No shell expands them.
     #[arg(last = true)]
     arguments: Vec<String>,
@@ -169,9 +179,31 @@ impl Rollback {
 }
 
 impl Remove {
+    pub(super) async fn remove_batch(&self, batch: Hosted<'_>) -> Result<(), Box<dyn Error>> {
+        let only = std::slice::from_ref(&batch.status);
+        batch::confirm_removal(only, self.yes)?;
+        batch::remove(batch.scheduler(), only).await
+    }
+
+    /// Removes a service, a job, or a group with its batches.
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
-        let name = &batches::whole_name(scheduler, &self.name).await?;
-        let (route, all) = match scheduler.select(name).await? {
+        let (mut name, mut selected) = (self.name.clone(), scheduler.select(&self.name).await);
+        let mut in_group = Vec::new();
+        if let Ok(Selection::Group(_)) | Err(SchedulerError::Refused { status: 404, .. }) = selected
+        {
+            in_group = hosted::list(scheduler).await?;
+            in_group.retain(|it| it.name.is_within(&name));
+        }
+        if selected.is_err() {
+            if !in_group.is_empty() {
+                batch::confirm_removal(&in_group, self.yes)?;
+                return batch::remove(scheduler, &in_group).await;
+            }
+            name = former::whole_name(scheduler, &name).await?;
+            selected = scheduler.select(&name).await;
+        }
+        let name = &name;
+        let (route, all) = match selected? {
             Selection::One(status) => ("workloads", vec![*status]),
             Selection::Group(members) => ("groups", members),
         };
@@ -196,6 +228,7 @@ impl Remove {
             }
             return Err(message.into());
         }
+        batch::confirm_removal(&in_group, self.yes)?;
         if all.iter().any(|it| it.batch.is_some()) {
             let batches = batches::list(&scheduler.cluster.frameworks().await?, &all);
             for mut batch in batches.into_iter().filter(|it| it.job.is_some()) {
@@ -207,6 +240,7 @@ impl Remove {
         for batch in all.iter().filter(|it| it.batch.is_some()) {
             secret::remove_all(scheduler, &detached::secret_prefix(&batch.name)).await?;
         }
+        batch::remove(scheduler, &in_group).await?;
         self.watch.follow(scheduler, receipt.deployment).await?;
         (all.iter()).try_for_each(|it| print_text(&format!("Removed {}\n", it.shown_name())))
     }
@@ -258,17 +292,28 @@ impl Abandon {
 }
 
 impl Trigger {
+    const fn has_inputs(&self) -> bool {
+        !self.arguments.is_empty() || !self.env.is_empty()
+    }
+
+    pub(super) async fn retry_batch(&self, batch: Hosted<'_>) -> Result<(), Box<dyn Error>> {
+        if self.has_inputs() {
+            return Err(FIXED_INPUTS.into());
+        }
+        batch::trigger(batch, &self.resize, self.no_wait).await
+    }
+
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
-        let name = &batches::whole_name(scheduler, &self.name).await?;
+        let name = &former::whole_name(scheduler, &self.name).await?;
+        if self.resize.is_given() {
+            return Err("--mem and --cpus need a detached batch of release 1.14 or later. For a job, change its file.".into());
+        }
         let inputs = RunInputs {
             arguments: self.arguments.clone(),
             env: self.env.iter().cloned().collect(),
         };
-        let has_inputs = !self.arguments.is_empty() || !self.env.is_empty();
-        if has_inputs && scheduler.status(name).await?.batch.is_some() {
-            return Err(
-                "A batch keeps its command and its variables. For others, start a new one.".into(),
-            );
+        if self.has_inputs() && scheduler.status(name).await?.batch.is_some() {
+            return Err(FIXED_INPUTS.into());
         }
         let body = serde_json::to_vec(&inputs)?.into();
         let receipt: Receipt = scheduler

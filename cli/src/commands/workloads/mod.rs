@@ -1,6 +1,7 @@
 //! The commands for services and jobs, which `mesos-scheduler` runs.
 
 mod addresses;
+mod batch;
 mod change;
 mod compose;
 mod deploy;
@@ -19,6 +20,7 @@ mod status;
 pub(super) mod stop_and_start;
 mod subject;
 mod versions;
+mod words;
 
 use std::error::Error;
 
@@ -26,6 +28,7 @@ use clap::Subcommand;
 use client::cluster::Cluster;
 use scheduler_core::Name;
 
+use crate::batches::precedence::find_to_change;
 use crate::scheduler::{Scheduler, owners};
 
 #[derive(Debug, Subcommand)]
@@ -58,7 +61,7 @@ pub(super) enum Command {
     Remove(change::Remove),
     /// Replaces instances whose agents are away. Deletes no data.
     Abandon(change::Abandon),
-    /// Runs a job now, and waits for its result.
+    /// Runs a job now, or the commands of a batch that are not done, and waits.
     Trigger(change::Trigger),
     /// Lists, sets or removes the secrets that services and jobs use.
     Secret(secret::Secret),
@@ -89,6 +92,16 @@ impl Command {
     }
 
     pub(super) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+        if let Self::Remove(command) = self
+            && let Some(batch) = find_to_change(cluster, &command.name).await?
+        {
+            return command.remove_batch(batch).await;
+        }
+        if let Self::Trigger(command) = self
+            && let Some(batch) = find_to_change(cluster, &command.name).await?
+        {
+            return command.retry_batch(batch).await;
+        }
         let scheduler = &match self.subject() {
             Some((name, is_change)) => owners::owner(cluster, name, is_change).await?,
             None => Scheduler::new(cluster),

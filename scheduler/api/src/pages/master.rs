@@ -13,12 +13,15 @@ use model::usage::ClusterUsage;
 use runtime::Node;
 use runtime::http::{Help, Request, Response};
 use runtime_core::percent;
+use scheduler_batch::api::State;
 use scheduler_core::backend::Backend;
 use scheduler_core::state::Workload;
 
+use super::batches;
 use super::{Usage, workload};
 use crate::Route;
 use crate::error::Error;
+use crate::submission::LeaderMailbox;
 
 /// Maximum time that a page waits for the usage. It asks again when it renews itself.
 const USAGE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -43,7 +46,14 @@ pub(super) async fn usage(
     };
     let name = percent::encode(workload.name.as_str());
     let target = format!("usage?name={name}&limit={}", count.min(MAX_MEASURED_TASKS));
-    let body = ask(backend, node, request, &target, USAGE_TIMEOUT).await;
+    let body = ask(
+        backend,
+        node,
+        request,
+        &in_own_framework(backend, target),
+        USAGE_TIMEOUT,
+    )
+    .await;
     let body = body.map_err(|error| error.message)?;
     let usage: ClusterUsage = serde_json::from_slice(&body)
         .map_err(|error| format!("The master's answer can't be read: {error}."))?;
@@ -51,18 +61,18 @@ pub(super) async fn usage(
     Ok(tasks.map(|it| (it.task_id.clone(), it)).collect())
 }
 
-pub(super) fn output_route(backend: Arc<dyn Backend>, node: Node) -> Route {
+pub(super) fn output_route(backend: Arc<dyn Backend>, leader: LeaderMailbox) -> Route {
     Route {
         path: "output",
         help: Help::new(
             "Reads a part of a task's output, for the pages.",
-            "`/output/NAME?task=ID&file=stdout|stderr&offset=`: as the master's `/files/read`.",
+            "`/output/NAME?task=ID&file=stdout|stderr&offset=`, or `command=NUMBER` of a batch: as the master's `/files/read`.",
         ),
         is_open: false,
         serve: Arc::new(move |request, responder| {
-            let (backend, node) = (Arc::clone(&backend), node.clone());
+            let (backend, leader) = (Arc::clone(&backend), leader.clone());
             tokio::task::spawn_local(async move {
-                let response = match output(&*backend, &node, &request).await {
+                let response = match output(&*backend, &leader, &request).await {
                     Ok(body) => Response::json_bytes(body),
                     Err(error) => Response::text(error.status, error.message),
                 };
@@ -72,20 +82,23 @@ pub(super) fn output_route(backend: Arc<dyn Backend>, node: Node) -> Route {
     }
 }
 
-async fn output(backend: &dyn Backend, node: &Node, request: &Request) -> Result<Bytes, Error> {
-    let id = request.query("task").unwrap_or_default();
-    let has_task = |it: &Arc<Workload>| workload::known_tasks(it).any(|it| it.as_str() == id);
-    let Some(workload) = requested_workload(backend, request, "output/").filter(has_task) else {
-        return Err(Error::new(404, "The scheduler doesn't know this task."));
+async fn output(
+    backend: &dyn Backend,
+    leader: &LeaderMailbox,
+    request: &Request,
+) -> Result<Bytes, Error> {
+    let sandbox = match request.query("command") {
+        Some(_) => sandbox_of_command(backend, leader, request).await,
+        None => sandbox_of_task(backend, request),
     };
+    let sandbox =
+        sandbox.ok_or_else(|| Error::new(404, "The scheduler doesn't know this task."))?;
     let Some(file @ ("stdout" | "stderr")) = request.query("file") else {
         return Err(Error::new(400, "'file' is stdout or stderr."));
     };
     let offset = percent::encode(request.query("offset").unwrap_or("0"));
-    let sandbox = sandbox_of_run(backend, &workload, id);
-    let sandbox = sandbox.unwrap_or_else(|| format!("task_id={}&path=", percent::encode(id)));
-    let target = format!("files/read?{sandbox}{file}&offset={offset}");
-    let result = ask(backend, node, request, &target, OUTPUT_TIMEOUT).await;
+    let target = format!("files/read?offset={offset}&{sandbox}{file}");
+    let result = ask(backend, &leader.node, request, &target, OUTPUT_TIMEOUT).await;
     result.map_err(|error| match error.status {
         404 => Error::new(
             404,
@@ -93,6 +106,43 @@ async fn output(backend: &dyn Backend, node: &Node, request: &Request) -> Result
         ),
         _ => error,
     })
+}
+
+/// Returns the query for the sandbox of a workload's task. A file's name completes it.
+fn sandbox_of_task(backend: &dyn Backend, request: &Request) -> Option<String> {
+    let id = request.query("task")?;
+    let has_task = |it: &Arc<Workload>| workload::known_tasks(it).any(|it| it.as_str() == id);
+    let workload = requested_workload(backend, request, "output/").filter(has_task)?;
+    let by_id = || in_own_framework(backend, format!("task_id={}", percent::encode(id))) + "&path=";
+    Some(sandbox_of_run(backend, &workload, id).unwrap_or_else(by_id))
+}
+
+/// The same for the running or last task of a batch's command.
+async fn sandbox_of_command(
+    backend: &dyn Backend,
+    leader: &LeaderMailbox,
+    request: &Request,
+) -> Option<String> {
+    let command = batches::read(backend, leader, "output", request)
+        .await
+        .chosen?;
+    let task = command.task()?;
+    if command.state == State::Running {
+        let ids = [&task.framework_id.value, &task.task_id.value].map(|it| percent::encode(it));
+        return Some(format!("framework_id={}&task_id={}&path=", ids[0], ids[1]));
+    }
+    let (agent, path) = (
+        percent::encode(&task.agent_id.value),
+        model::sandbox::path(&task),
+    );
+    Some(format!("agent_id={agent}&path={}/", percent::encode(&path)))
+}
+
+/// Limits a query to the scheduler's framework.
+fn in_own_framework(backend: &dyn Backend, query: String) -> String {
+    let framework = backend.snapshot().framework_id.clone();
+    let framework = framework.as_ref().map_or("", |it| it.as_str());
+    format!("{query}&framework_id={}", percent::encode(framework))
 }
 
 /// Returns the query for the sandbox of a job's ended task, which the master may have forgotten. A file's name completes it.
@@ -123,7 +173,7 @@ fn requested_workload(
     workload.filter(|_| backend.rights(request.principal()).may_view(&name))
 }
 
-/// Reads a path below `/master/` about the scheduler's framework. `target` must have a query.
+/// Reads a path below `/master/`, with the client's login.
 async fn ask(
     backend: &dyn Backend,
     node: &Node,
@@ -131,16 +181,14 @@ async fn ask(
     target: &str,
     timeout: Duration,
 ) -> Result<Bytes, Error> {
-    let connection = (backend.info().master_url).zip(backend.snapshot().framework_id.clone());
     let absent = || Error::new(503, "The scheduler is not connected to a master.");
-    let (url, framework) = connection.ok_or_else(absent)?;
+    let url = backend.info().master_url.ok_or_else(absent)?;
     let failed = |error: &dyn std::fmt::Display| {
         Error::new(502, format!("Can't read from the master: {error}."))
     };
-    let framework = percent::encode(framework.as_str());
     let endpoint = Endpoint::at(
         url.trim_start_matches("http://").trim_end_matches('/'),
-        format!("/master/{target}&framework_id={framework}"),
+        format!("/master/{target}"),
     );
     let endpoint = endpoint.map_err(|error| failed(&error))?;
     let mut question = http::Request::new(Bytes::new());

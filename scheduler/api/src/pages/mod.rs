@@ -1,5 +1,7 @@
 //! The pages. `webui` has their layout, their tables and their scripts, which are the master's.
 
+mod batch;
+mod batches;
 mod deployments;
 mod evacuation;
 mod history;
@@ -29,7 +31,7 @@ use crate::{DETAILS, Route, audit, with_call};
 type Page = fn(&Visit<'_>, &[&str]) -> Result<Response, Error>;
 
 /// The path, function and summary of each page. All below `ui` are names of services and jobs.
-const PAGES: [(&str, Page, &str); 7] = [
+const PAGES: [(&str, Page, &str); 8] = [
     (
         "",
         overview::overview,
@@ -37,6 +39,11 @@ const PAGES: [(&str, Page, &str); 7] = [
     ),
     ("services", overview::services, "Shows all services."),
     ("jobs", overview::jobs, "Shows all jobs."),
+    (
+        "batches",
+        batches::page,
+        "Shows all detached batches, or one.",
+    ),
     (
         "deployments",
         overview::deployments,
@@ -67,6 +74,8 @@ struct Visit<'a> {
     master_url: Option<String>,
     /// The usage on the page of a workload, or the reason why it is not known.
     usage: Result<Usage, String>,
+    /// The batches that the page shows.
+    batches: batches::Shown,
 }
 
 /// A page that can't be shown.
@@ -91,7 +100,7 @@ pub(crate) fn routes(backend: &Arc<dyn Backend>, leader: &LeaderMailbox) -> Vec<
             }),
         }
     };
-    let output = master::output_route(Arc::clone(backend), leader.node.clone());
+    let output = master::output_route(Arc::clone(backend), leader.clone());
     PAGES.into_iter().map(route).chain([output]).collect()
 }
 
@@ -105,6 +114,7 @@ async fn serve(
     responder: Responder,
 ) {
     let usage = master::usage(&*backend, &leader.node, &request).await;
+    let batches = batches::read(&*backend, &leader, path, &request).await;
     leader.node.clone().compute_response(responder, move || {
         with_call(&*backend, &leader, path, &request, |call, segments| {
             if call.method() != "GET" {
@@ -116,6 +126,7 @@ async fn serve(
                 root: links::root(request.target(), request.header("x-forwarded-prefix")),
                 master_url: info.master_public_url.or(info.master_url),
                 usage,
+                batches,
             };
             page(&visit, segments).unwrap_or_else(|error| visit.problem(&error))
         })

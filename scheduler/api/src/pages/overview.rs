@@ -9,7 +9,7 @@ use webui::links::workload_path;
 use webui::{Query, Summary, SummaryItem, Table};
 
 use super::workloads::{self, Condition, Row};
-use super::{Visit, deployments, workload};
+use super::{Visit, batches, deployments, workload};
 use crate::error::Error;
 
 #[derive(Template)]
@@ -26,6 +26,7 @@ struct Overview<'a> {
     deploying: usize,
     services: Table,
     jobs: Table,
+    batches: Table,
     deployments: Table,
 }
 
@@ -97,6 +98,7 @@ pub(super) fn overview(visit: &Visit<'_>, path: &[&str]) -> Result<Response, Err
         deploying: state.deployments.len(),
         services: workloads::service_table(services, &preview("services", "state"), visit),
         jobs: workloads::job_table(jobs, &preview("jobs", "state"), visit),
+        batches: batches::table(&preview("batches", "state"), visit),
         deployments: deployments::table(&preview("deployments", "state"), visit),
     };
     Ok(visit.respond(&visit.view("Services and jobs", "", &page)))
@@ -143,7 +145,12 @@ pub(super) fn deployments(visit: &Visit<'_>, path: &[&str]) -> Result<Response, 
     Ok(list(visit, "Deployments", "deployments", table))
 }
 
-fn list(visit: &Visit<'_>, title: &'static str, path: &'static str, table: Table) -> Response {
+pub(super) fn list(
+    visit: &Visit<'_>,
+    title: &'static str,
+    path: &'static str,
+    table: Table,
+) -> Response {
     visit.respond(&visit.view(title, path, &List { title, table }))
 }
 

@@ -90,6 +90,9 @@ pub(super) fn page(visit: &Visit<'_>, path: &[&str]) -> Result<Response, Error> 
     let workload = match find(state, &[own]) {
         Ok(workload) => workload,
         Err(unknown) => {
+            if let Some(batch) = visit.batches.batches.first() {
+                return Ok(super::batch::page(visit, batch));
+            }
             let group = name(&[own])?;
             return match state.workloads.keys().any(|it| it.is_within(&group)) {
                 true => {

@@ -15,6 +15,7 @@
 //! | `network/GROUP` | the list of a private network |
 //! | `restored` | the tasks and volumes that a restored state doesn't know |
 //! | `secret/NAME` | the time of the change in 8 bytes, then the value |
+//! | `batch…` | the detached batches, which `scheduler-batch` reads and writes |
 //!
 //! All values but those of secrets are JSON.
 
@@ -49,7 +50,8 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// private networks, the settings, defaults and declarations of images, files at absolute paths, and checks without a shell.
 /// It also has jobs that run on deployment, finished instances, waits for a start, volumes of groups or without a size,
 /// and checks that only gate. Format 8 has added the records of volumes and of the tasks that were given up.
-/// Format 9 has added resolved images and their gate, the files of containers, stopped services, and `restart: never`.
+/// Format 9 has added resolved images and their gate, the files of containers, stopped services, `restart: never`,
+/// and detached batches.
 const FORMAT: u32 = 9;
 
 /// Earlier formats stored the copies of volumes with instances.
@@ -63,8 +65,22 @@ pub const HEADER_KEY: &str = "scheduler";
 
 const RESTORED_KEY: &str = "restored";
 
-/// The beginning of the keys whose values must be kept from others.
+/// The beginning of the keys of secrets.
 pub const SECRET_PREFIX: &str = "secret/";
+
+/// The beginning of all keys of detached batches.
+pub const BATCH_PREFIX: &str = "batch";
+
+/// The beginning of the keys of their variables.
+pub const BATCH_ENV_PREFIX: &str = "batch-env/";
+
+/// The beginning of the keys of their uploads.
+pub const BATCH_UPLOAD_PREFIX: &str = "batch-upload/";
+
+/// Returns whether the value of a record must be kept from others.
+pub fn is_secret(key: &str) -> bool {
+    key.starts_with(SECRET_PREFIX) || key.starts_with(BATCH_ENV_PREFIX)
+}
 
 /// All records, by key.
 pub type Records = BTreeMap<String, Vec<u8>>;
@@ -447,6 +463,10 @@ pub fn load(records: &Records) -> Result<State, RecordError> {
                 };
                 state.secrets.insert(name(rest)?, secret);
             }
+            _ if key.starts_with(BATCH_UPLOAD_PREFIX) => {
+                drop(state.batch_uploads.insert(parse(key, value)?))
+            }
+            _ if key.starts_with(BATCH_PREFIX) => {}
             _ => return Err(damaged(key, "its kind is unknown")),
         }
     }

@@ -76,6 +76,8 @@ pub struct State {
     pub past_deployments: Vector<Arc<Deployment>>,
     /// The secrets. Only this crate can read their values.
     pub secrets: OrdMap<Name, Secret>,
+    /// The uploads that detached batches had when the records were read.
+    pub batch_uploads: imbl::OrdSet<model::uploads::Upload>,
     /// The persistent volumes of instances and groups.
     pub volumes: OrdMap<VolumeName, Arc<Volume>>,
     /// The copies that are yet to be destroyed, by their IDs.

@@ -52,11 +52,7 @@ impl Export {
     /// If the records are of a newer version, or the keys don't fit a secret.
     pub fn check(&self, keys: &Keys) -> Result<(), StoreError> {
         self.state()?;
-        for (key, text) in self
-            .records
-            .iter()
-            .filter(|it| it.0.starts_with(SECRET_PREFIX))
-        {
+        for (key, text) in self.records.iter().filter(|it| records::is_secret(it.0)) {
             keys.open(key, &to_bytes(key, text)?)?;
         }
         Ok(())
@@ -73,10 +69,10 @@ impl Export {
 
     /// Returns the number of users' secrets that are not encrypted. The proxy's key needs no `--secrets_key`.
     pub fn plain_secrets(&self) -> usize {
-        let secrets = self.records.iter().filter(|it| {
-            it.0.strip_prefix(SECRET_PREFIX)
-                .is_some_and(|it| it != proxy::NAME)
-        });
+        let is_users = |key: &str| {
+            records::is_secret(key) && key.strip_prefix(SECRET_PREFIX) != Some(proxy::NAME)
+        };
+        let secrets = self.records.iter().filter(|it| is_users(it.0));
         let is_plain = |text: &String| STANDARD.decode(text).is_ok_and(|it| !is_encrypted(&it));
         secrets.filter(|(_, text)| is_plain(text)).count()
     }
@@ -91,17 +87,15 @@ impl Export {
         self.state()?;
         let mut lost = Vec::new();
         for (key, text) in &self.records {
-            if let Some(name) = key.strip_prefix(SECRET_PREFIX)
-                && keys.open(key, &to_bytes(key, text)?).is_err()
-            {
-                lost.push(name.to_owned());
+            if records::is_secret(key) && keys.open(key, &to_bytes(key, text)?).is_err() {
+                lost.push(key.clone());
             }
         }
-        for name in &lost {
-            self.records.remove(&format!("{SECRET_PREFIX}{name}"));
-        }
+        self.records
+            .retain(|key, _| lost.binary_search(key).is_err());
         self.checksum = checksum(&self.records);
-        Ok(lost)
+        let name = |key: &String| key.strip_prefix(SECRET_PREFIX).unwrap_or(key).to_owned();
+        Ok(lost.iter().map(name).collect())
     }
 
     /// Returns the export for a rehearsal: its definitions and secrets, with nothing that runs or will start by itself.
@@ -133,7 +127,7 @@ impl Export {
         let text = to_text(&key, &value)?;
         self.records.insert(key, text);
         let all = self.records.iter_mut();
-        for (key, text) in all.filter(|it| keys.encrypts() && it.0.starts_with(SECRET_PREFIX)) {
+        for (key, text) in all.filter(|it| keys.encrypts() && records::is_secret(it.0)) {
             if let Some(sealed) = keys.reseal(key, &to_bytes(key, text)?)? {
                 *text = to_text(key, &sealed)?;
             }
@@ -207,14 +201,14 @@ impl Contents for Export {
 }
 
 fn to_text(key: &str, value: &[u8]) -> Result<String, LogError> {
-    match key.starts_with(SECRET_PREFIX) {
+    match records::is_secret(key) {
         true => Ok(STANDARD.encode(value)),
         false => String::from_utf8(value.to_vec()).map_err(|_| damaged(key)),
     }
 }
 
 fn to_bytes(key: &str, text: &str) -> Result<Vec<u8>, LogError> {
-    match key.starts_with(SECRET_PREFIX) {
+    match records::is_secret(key) {
         true => STANDARD.decode(text).map_err(|_| damaged(key)),
         false => Ok(text.as_bytes().to_vec()),
     }

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
 use aws_lc_rs::digest::{SHA256, digest};
-use scheduler_core::records::{Records, SECRET_PREFIX, Write};
+use scheduler_core::records::{self, Records, Write};
 
 use super::StoreError;
 use super::entry::Merged;
@@ -83,7 +83,7 @@ impl Keys {
     pub(super) fn open_all(&self, stored: Merged<'_>) -> Result<(Records, Vec<Write>), StoreError> {
         let (mut records, mut writes) = (Records::new(), Vec::new());
         for (key, value) in stored {
-            let (value, is_current) = match key.starts_with(SECRET_PREFIX) {
+            let (value, is_current) = match records::is_secret(key) {
                 true => self.open(key, value)?,
                 false => (value.to_vec(), true),
             };

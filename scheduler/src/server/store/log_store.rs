@@ -8,7 +8,7 @@ use std::time::Duration;
 use daemon_log::{Compaction, Log, LogError, Position, RedbLog, ZooKeeperLog};
 use messages::v1::MasterInfo;
 use runtime::World;
-use scheduler_core::records::{self, HEADER_KEY, Records, SECRET_PREFIX, Write};
+use scheduler_core::records::{self, HEADER_KEY, Records, Write};
 use tracing::info;
 
 use super::entry::{self, merge};
@@ -94,7 +94,7 @@ fn review(entries: &[Vec<u8>], keys: &Keys) -> Result<Option<Vec<u8>>, StoreErro
         records::load(&Records::from([(HEADER_KEY.to_owned(), header.to_vec())]))?;
     }
     let mut resealed = Vec::new();
-    for (key, value) in stored.iter().filter(|it| it.0.starts_with(SECRET_PREFIX)) {
+    for (key, value) in stored.iter().filter(|it| records::is_secret(it.0)) {
         resealed.extend(keys.reseal(key, value)?.map(|value| (*key, value)));
     }
     if resealed.is_empty() {
@@ -149,7 +149,7 @@ impl Inner {
         let mut entry = Vec::new();
         for Write { key, mut value } in writes {
             self.history().sizes.set(key.clone(), value.as_deref());
-            if let Some(value) = value.as_mut().filter(|_| key.starts_with(SECRET_PREFIX)) {
+            if let Some(value) = value.as_mut().filter(|_| records::is_secret(&key)) {
                 *value = self.keys.seal(&key, value)?;
             }
             entry::encode(&key, value.as_deref(), &mut entry);

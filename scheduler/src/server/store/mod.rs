@@ -6,6 +6,7 @@ mod former;
 mod keys;
 mod log_store;
 mod rehearsal;
+mod shared;
 
 use std::pin::Pin;
 use std::time::Duration;
@@ -18,6 +19,7 @@ use thiserror::Error;
 pub use self::export::Export;
 pub use self::keys::Keys;
 pub use self::log_store::LogStore;
+pub(super) use self::shared::SharedStore;
 
 /// A pending request to a store.
 pub type Pending<T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send>>;

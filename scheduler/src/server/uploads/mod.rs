@@ -46,9 +46,9 @@ pub struct Settings {
     pub named: Box<dyn Fn() -> Option<BTreeSet<Upload>> + Send>,
 }
 
-/// Returns the uploads of all kept versions, since a rollback may need any of them.
+/// Returns the uploads of all batches, and of all kept versions, since a rollback may need any of them.
 pub fn named_by(state: &State) -> BTreeSet<Upload> {
-    let mut named = BTreeSet::new();
+    let mut named: BTreeSet<_> = state.batch_uploads.iter().cloned().collect();
     for workload in state.workloads.values() {
         let revisions = workload.revisions.values().chain([&workload.current]);
         for spec in revisions.map(|it| &it.spec) {

@@ -9,7 +9,7 @@ use model::AgentId;
 use super::{probes, used_ports, volume_requests};
 use crate::placement::disk_of;
 use crate::request::{AdoptedTask, Adoption, Refusal};
-use crate::scheduler::parts::{Agents, Ports, Store};
+use crate::scheduler::parts::{Agents, Ports, Presence, Store};
 use crate::scheduler::{TaskRef, Turn};
 use crate::spec::{Count, HostPort, PodContainer, Task};
 use crate::state::{
@@ -411,7 +411,9 @@ impl Adopter<'_> {
         revision: &Revision,
         agent: &AgentId,
     ) -> Result<Instance, String> {
-        let known = self.agents.get(agent);
+        // A new master lists an agent without its address until it has returned. The instance would keep that gap.
+        let known = (self.agents.get(agent))
+            .filter(|it| it.presence != Presence::Away || it.agent.ip.is_some());
         let unlisted = || format!("the master does not list the agent {agent}");
         Ok(Instance {
             agent: Arc::clone(&known.ok_or_else(unlisted)?.agent),

@@ -109,8 +109,27 @@ pub enum Fact {
     RivalKilled(TaskId),
     /// A batch has ended. These commands have failed.
     BatchEnded(Vec<String>),
+    /// The user of the detached batch with this number does or sees something.
+    Batch(usize, BatchFact),
+    /// An agent has reported the success of a detached batch's task.
+    CommandFinished(TaskId),
     /// A daemon may not know what happens.
     Disturbed,
+}
+
+#[derive(Debug, Clone)]
+pub enum BatchFact {
+    Submitting,
+    /// Her request for a retry is about to be sent, or has had its answer.
+    Retrying,
+    /// The scheduler didn't know the batch when she asked at this time.
+    Missing(Duration),
+    /// The time at which she asked, the summary, and each command's name, state and last task.
+    Seen(
+        Duration,
+        String,
+        Vec<(String, scheduler_batch::api::State, Option<String>)>,
+    ),
 }
 
 /// The change that a request asks of one workload.

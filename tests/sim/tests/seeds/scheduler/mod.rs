@@ -3,6 +3,7 @@
 //! The [`rules`] judge from outside: by what runs on the machines, what the operator has asked for,
 //! and the launches and kills that the master passes on.
 
+mod batches;
 mod bugs;
 mod cluster;
 mod executor;

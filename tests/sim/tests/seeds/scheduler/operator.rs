@@ -1,6 +1,7 @@
 //! The operator of the schedulers. It uses their HTTP API, and waits for each answer before it sends
 //! the next request.
 
+mod batches;
 mod moves;
 mod rescues;
 mod restores;
@@ -129,16 +130,20 @@ fn may_abandon(workload: usize, advice: &str, truth: &Truth) -> bool {
 pub async fn run(site: Site, disk: Disk, scene: Scene) -> turmoil::Result {
     let plan = site.plan.clone();
     spawn_local(chores::run(plan.cluster.clone(), scene.clone()));
-    let mut operator = Operator {
+    let person = |number: usize| Operator {
         node: Node::offline(scene.world(HOST)),
-        rng: StdRng::seed_from_u64(plan.cluster.seed),
+        rng: StdRng::seed_from_u64(plan.cluster.seed + number as u64),
         wanted: vec![None; plan.workloads.len()],
         generations: 0,
         volume_megabytes: VOLUME_MEGABYTES,
-        site,
-        disk,
-        scene,
+        site: site.clone(),
+        disk: disk.clone(),
+        scene: scene.clone(),
     };
+    let mut operator = person(0);
+    for (number, batch) in plan.batches.iter().enumerate() {
+        spawn_local(person(number + 1).use_batch(number, *batch));
+    }
     // By then all agents have registered, unless a fault keeps them from it.
     sleep(Duration::from_secs(3)).await;
     for (at, action) in &plan.actions {

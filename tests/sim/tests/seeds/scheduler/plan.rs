@@ -1,5 +1,6 @@
 //! Draws a simulation from its seed: the cluster, the workloads, the operator's work and the faults.
 
+mod batches;
 mod group_volumes;
 mod late_work;
 mod moving;
@@ -17,6 +18,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use zookeeper::model::Settings;
 
+pub use self::batches::DetachedBatch;
 pub use self::group_volumes::{BACKUP, DATABASE};
 pub use self::moving::MoveEnd;
 pub use self::order::Part;
@@ -59,6 +61,7 @@ pub struct Plan {
     pub team: Option<usize>,
     /// The other frameworks.
     pub rivals: Vec<Rival>,
+    pub batches: Vec<DetachedBatch>,
     /// The number of the first workload that is a [`Part`].
     pub application: Option<usize>,
     /// Whether the first workloads are in one group, and share its volumes.
@@ -140,6 +143,7 @@ impl Plan {
             remedy: None,
             team: None,
             rivals: Vec::new(),
+            batches: Vec::new(),
             application: None,
             has_group_volumes: false,
             has_images: false,
@@ -664,6 +668,7 @@ impl fmt::Display for Plan {
             writeln!(f, "{action:?}")?;
         }
         writeln!(f, "rivals: {:?}", self.rivals)?;
+        writeln!(f, "batches: {:?}", self.batches)?;
         writeln!(f, "late: {:?}", self.late_actions)?;
         writeln!(f, "late faults: {:?}", self.late_faults)?;
         cluster

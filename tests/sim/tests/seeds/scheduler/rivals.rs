@@ -24,6 +24,9 @@ use crate::observer::{Mode, Observer};
 /// The beginning of the names of their hosts and tasks.
 const PREFIX: &str = "rival";
 
+/// The beginning of the names of detached batches and their tasks.
+pub const DETACHED_PREFIX: &str = "detached";
+
 #[derive(Debug, Clone, Copy)]
 pub struct Rival {
     pub manner: Manner,
@@ -59,12 +62,11 @@ pub fn is_rival(task: &str) -> bool {
     task.starts_with(PREFIX)
 }
 
-/// Returns the time that a task takes, if it is a rival's. Its command is the number of seconds.
+/// Returns the time that a task takes, if it is a rival's or a detached batch's. Its command is the number of seconds.
 pub fn task_time(task: &TaskInfo) -> Option<Duration> {
-    let command = task
-        .command
-        .as_ref()
-        .filter(|_| is_rival(&task.task_id.value))?;
+    let command = task.command.as_ref().filter(|_| {
+        is_rival(&task.task_id.value) || task.task_id.value.starts_with(DETACHED_PREFIX)
+    })?;
     command.value().parse().ok().map(Duration::from_secs)
 }
 

@@ -740,6 +740,8 @@ impl Truth {
             | Fact::RivalSent(..)
             | Fact::RivalKilled(_)
             | Fact::BatchEnded(_)
+            | Fact::Batch(..)
+            | Fact::CommandFinished(_)
             | Fact::FailedCheck(_) => {}
         }
     }

@@ -162,3 +162,77 @@ fn a_detached_batch_is_cancelled_continued_and_retried() {
         &["\na  b\nwork 1 done"],
     );
 }
+
+#[test]
+fn a_program_submits_scripts_and_asks_for_them_by_their_ids() {
+    let site = ServiceCluster::start(28400);
+    let script = r#"printf '#!/bin/sh\n#SBATCH --mem=1G\necho "got $1"\n[ $2 != long ] || exec sleep 1000\nexit $2\n' > job.sh
+        for end in 0 7 long long; do mesos submit job.sh "a'b c" $end >> ids; done; rm job.sh
+        set -- $(cat ids); [ $# = 4 ]
+        mesos wait $1; mesos logs $1; mesos wait $2 || echo "status $?"
+        echo $(mesos status --word $@); mesos kill $2 $3 $4; echo $(mesos status --word $@)
+        mesos status $2 --json | tr -d ' \n'"#;
+    let texts = [
+        "#SBATCH lines have no effect",
+        "got a'b c",
+        "status 7",
+        "success failed running running",
+        "success failed failed failed",
+        r#""exit_code":7"#,
+    ];
+    check(&site, script, 0, &texts);
+    check(&site, "mesos status --word nothing", 1, &["unknown"]);
+    check(&site, "mesos submit missing.sh", 1, &["missing.sh"]);
+    check(
+        &site,
+        "mesos run --detach --name=a --array=1-600000 'echo {}'",
+        1,
+        &["split it"],
+    );
+    check(
+        &site,
+        "truncate -s 2G list; mesos run --detach --name=a --commands=list",
+        1,
+        &["Split it"],
+    );
+}
+
+#[test]
+fn a_batch_has_a_page_a_table_of_inputs_and_a_name_of_its_own() {
+    let site = ServiceCluster::start(28500);
+    let submit = "mesos run --detach --name=sim --array=0-2 --collect=r 'echo \"<b>{}\" | tee r; [ {} != 1 ]'
+        mesos run --detach --name=sim-2 --mem=5000 'echo large'; mesos wait sim";
+    check(&site, submit, 1, &[]);
+    check(
+        &site,
+        "mesos logs sim --output=out || cat out/commands.tsv",
+        0,
+        &["2\tsim-2\t1\tfailed\t1"],
+    );
+    let get = |path: &str| http::get(site.address, path).text();
+    let page = get("/batches/sim");
+    for text in [
+        "echo &#34;&#60;b&#62;{}",
+        "2 done, 0 running, 0 waiting, 1 failed",
+        ">Retry<",
+        "Output of sim-2",
+    ] {
+        assert!(page.contains(text), "{text}\n{page}");
+    }
+    assert!(get("/output/sim?command=2&file=stdout").contains("<b>1"));
+    assert!(get("/").contains("batches/sim-2"));
+
+    await_text(&site, "mesos status sim-2", "waiting for room");
+    check(
+        &site,
+        "mesos logs sim:2; mesos kill sim-2",
+        0,
+        &["<b>1", "Cancelled sim-2"],
+    );
+    check(
+        &site,
+        "mesos trigger sim-2 --mem=64; mesos logs sim-2",
+        0,
+        &["large"],
+    );
+}

@@ -15,3 +15,4 @@ mod private_networks;
 mod restores;
 mod second_year;
 mod stories;
+mod workflows;

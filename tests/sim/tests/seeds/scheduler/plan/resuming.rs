@@ -51,7 +51,7 @@ impl Plan {
         plan
     }
 
-    fn interrupt(&mut self, agent: usize, rng: &mut StdRng) {
+    pub(super) fn interrupt(&mut self, agent: usize, rng: &mut StdRng) {
         let (at, host) = (self.some_time(rng), faults::agent(agent));
         match rng.random_range(0..6) {
             0 => self.add_fault(at, 20_000, Kind::PowerLoss(host), rng),

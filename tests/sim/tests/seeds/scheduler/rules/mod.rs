@@ -3,6 +3,7 @@
 //! A rule returns early only where it promises nothing. Whatever it forgives goes through [`Truth::violates`].
 //! [`Rule::unmet`] is asked again when a lasting trouble has ended, so a check that it puts off until then forgives nothing.
 
+mod batches;
 mod capacity;
 mod changes;
 mod clocks;
@@ -46,7 +47,7 @@ use serde_json::Value;
 pub use self::excuses::EXCUSES;
 use super::facts::{self, Fact, Launch};
 use super::plan::{Lasting, Plan};
-use super::rivals::is_rival;
+use super::rivals::{DETACHED_PREFIX, is_rival};
 use super::truth::Truth;
 use crate::auditor::Sight;
 use crate::cases::Ceiling;
@@ -83,6 +84,9 @@ pub const CEILINGS_WITH_RIVALS: [Ceiling; 2] = [("preemption", 5.0), ("room", 56
 
 /// The same for the rule of jobs that resume.
 pub const CEILINGS_WITH_RESUMING: [Ceiling; 1] = [("resume", 2.0)];
+
+/// The same for the rule of detached batches.
+pub const CEILINGS_WITH_BATCHES: [Ceiling; 1] = [("batches", 0.0)];
 
 /// The same for the rule of moves.
 pub const CEILINGS_WITH_MOVES: [Ceiling; 1] = [("moves", 2.0)];
@@ -165,6 +169,7 @@ pub struct Rules {
         CEILINGS.len()
             + CEILINGS_WITH_RIVALS.len()
             + CEILINGS_WITH_RESUMING.len()
+            + CEILINGS_WITH_BATCHES.len()
             + CEILINGS_WITH_MOVES.len()
             + CEILINGS_WITH_ORDER.len()
             + CEILINGS_WITH_IMAGES.len()
@@ -205,6 +210,7 @@ impl Rules {
                 Box::new(names::Names::default()),
                 Box::new(room::Room::default()),
                 Box::new(preemption::Preemption::default()),
+                Box::new(batches::Batches::default()),
             ],
             next_look: Duration::ZERO,
         }
@@ -300,6 +306,11 @@ impl Rules {
                 facts.push(Fact::Arrived(task.launch.task.clone()));
             }
             facts.push(Fact::NeverStarts(task.launch.task.clone()));
+        } else if let Some(StatusUpdateMessage { update, .. }) = message.downcast_ref()
+            && update.status.task_id.value.starts_with(DETACHED_PREFIX)
+            && update.status.state() == TaskState::TaskFinished
+        {
+            facts.push(Fact::CommandFinished((&update.status.task_id).into()));
         } else if let Some(Apply { operation, .. }) = message.downcast_ref() {
             facts.extend(match operation {
                 Operation::MarkUnreachable { agent, .. } | Operation::RemoveAgent { agent } => {

@@ -1,5 +1,6 @@
 //! The launched tasks of a framework that have not ended.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -9,15 +10,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::ended::Ended;
 
-#[cfg(test)]
 thread_local! {
-    /// Number of times that a task was looked up or visited.
-    pub(crate) static VISITS: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
+    static VISITS: Cell<usize> = const { Cell::new(0) };
 }
 
 fn count_visit() {
-    #[cfg(test)]
-    VISITS.set(VISITS.get() + 1);
+    VISITS.set(VISITS.get().wrapping_add(1));
 }
 
 /// A task that has not ended.
@@ -43,6 +41,26 @@ pub struct Task {
 }
 
 impl Task {
+    /// Creates a task of which no status is known.
+    pub(crate) const fn new(
+        name: String,
+        number: u64,
+        agent: String,
+        host: String,
+        launched: Duration,
+    ) -> Self {
+        Self {
+            name,
+            number,
+            agent,
+            host,
+            launched,
+            state: None,
+            away: None,
+            started: None,
+        }
+    }
+
     /// Returns whether the task runs, as far as is known.
     pub fn is_running(&self) -> bool {
         self.state.as_deref() == Some(TaskState::TaskRunning.name())
@@ -87,6 +105,12 @@ impl From<StoredTasks> for Tasks {
 }
 
 impl Tasks {
+    /// Returns the number of times that this thread has looked a task up or visited one. Tests measure work by it.
+    #[doc(hidden)]
+    pub fn visits() -> usize {
+        VISITS.get()
+    }
+
     /// Iterates over the tasks and their ids.
     pub fn iter(&self) -> impl Iterator<Item = (&String, &Task)> {
         self.by_id.iter().inspect(|_| count_visit())
@@ -121,30 +145,33 @@ impl Tasks {
     }
 
     /// Adds a task that is about to be launched, and returns its ID.
-    pub(crate) fn add(&mut self, name: &str, offer: &v1::Offer, now: Duration) -> String {
-        self.insert(Task {
-            name: name.to_owned(),
-            number: self.launched + 1,
-            agent: offer.agent_id.value.clone(),
-            host: offer.hostname.clone(),
-            launched: now,
-            state: None,
-            away: None,
-            started: None,
-        })
+    pub fn add(&mut self, name: &str, offer: &v1::Offer, now: Duration) -> String {
+        let (agent, host) = (offer.agent_id.value.clone(), offer.hostname.clone());
+        self.insert(Task::new(
+            name.to_owned(),
+            self.launched + 1,
+            agent,
+            host,
+            now,
+        ))
     }
 
-    /// Adds the task with the next number, and returns its ID.
-    pub(crate) fn insert(&mut self, task: Task) -> String {
+    /// Makes sure that later launches have higher numbers than this one.
+    pub(crate) fn skip_to(&mut self, number: u64) {
+        self.launched = self.launched.max(number);
+    }
+
+    /// Adds a task, and returns its ID.
+    pub fn insert(&mut self, task: Task) -> String {
         let id = format!("{}.{}", task.name, task.number);
-        self.launched = task.number;
+        self.skip_to(task.number);
         self.by_name.insert((task.name.clone(), id.clone()));
         self.by_id.insert(id.clone(), task);
         id
     }
 
     /// Removes a task that was not launched or has ended.
-    pub(crate) fn remove(&mut self, id: &str) -> Option<Task> {
+    pub fn remove(&mut self, id: &str) -> Option<Task> {
         let task = self.by_id.remove(id)?;
         self.away.remove(id);
         self.by_name.remove(&(task.name.clone(), id.to_owned()));
@@ -152,14 +179,14 @@ impl Tasks {
     }
 
     /// Removes and returns all tasks.
-    pub(crate) fn clear(&mut self) -> Vec<Task> {
+    pub fn clear(&mut self) -> Vec<Task> {
         self.by_name.clear();
         self.away.clear();
         std::mem::take(&mut self.by_id).into_values().collect()
     }
 
     /// Returns the task and agent IDs that the driver uses for reconciliation.
-    pub(crate) fn to_reconcile(&self) -> Vec<(v1::TaskId, Option<v1::AgentId>)> {
+    pub fn to_reconcile(&self) -> Vec<(v1::TaskId, Option<v1::AgentId>)> {
         let pair = |(id, task): (&String, &Task)| {
             let agent = v1::AgentId {
                 value: task.agent.clone(),
@@ -171,8 +198,17 @@ impl Tasks {
 
     /// Updates the state of a task. If the task has ended, removes it and returns it with its
     /// result.
-    pub(crate) fn update(&mut self, status: &TaskStatus, now: Duration) -> Option<(Task, Ended)> {
-        let id = &status.task_id.value;
+    pub fn update(&mut self, status: &TaskStatus, now: Duration) -> Option<(Task, Ended)> {
+        self.update_as(&status.task_id.value, status, now)
+    }
+
+    /// Like [`Self::update`], for a task that the master knows by a longer ID.
+    pub(crate) fn update_as(
+        &mut self,
+        id: &str,
+        status: &TaskStatus,
+        now: Duration,
+    ) -> Option<(Task, Ended)> {
         let state = status.state();
         let task = self.by_id.get_mut(id)?;
         task.state = Some(state.name().to_owned());
@@ -184,7 +220,7 @@ impl Tasks {
             _ => None,
         };
         match task.away {
-            Some(_) => self.away.insert(id.clone()),
+            Some(_) => self.away.insert(id.to_owned()),
             None => self.away.remove(id),
         };
         let message = || status.message.clone().unwrap_or_default();
@@ -209,7 +245,7 @@ impl Tasks {
     }
 
     /// Removes and returns tasks whose agents have been unreachable for `unreachable_timeout`.
-    pub(crate) fn give_up(&mut self, unreachable_timeout: Duration, now: Duration) -> Vec<Task> {
+    pub fn give_up(&mut self, unreachable_timeout: Duration, now: Duration) -> Vec<Task> {
         let is_lost = |task: &Task| {
             let away = task.away;
             away.is_some_and(|since| now.saturating_sub(since) >= unreachable_timeout)
@@ -224,7 +260,7 @@ impl Tasks {
     }
 
     /// Returns the time when the next task should be given up.
-    pub(crate) fn next_loss(&self, unreachable_timeout: Duration) -> Option<Duration> {
+    pub fn next_loss(&self, unreachable_timeout: Duration) -> Option<Duration> {
         let away = self.away.iter().filter_map(|id| self.get(id)?.away);
         away.map(|since| since + unreachable_timeout).min()
     }

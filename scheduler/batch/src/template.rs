@@ -5,13 +5,14 @@
 
 use crate::shell;
 
-pub(super) const PLACEHOLDER: &str = "{}";
+/// The text that stands for the line or number.
+pub const PLACEHOLDER: &str = "{}";
 
 /// The variable with the line or number.
-pub(super) const INPUT_VARIABLE: &str = "MESOS_COMMAND_INPUT";
+pub const INPUT_VARIABLE: &str = "MESOS_COMMAND_INPUT";
 
 /// The same number without leading zeros, with which a shell would take it as octal.
-pub(super) const DECIMAL_VARIABLE: &str = "MESOS_COMMAND_DECIMAL";
+pub const DECIMAL_VARIABLE: &str = "MESOS_COMMAND_DECIMAL";
 
 /// The other placeholders of GNU parallel, each with the way to get its value here.
 const FOREIGN_PLACEHOLDERS: [(&str, &str); 5] = [
@@ -23,7 +24,7 @@ const FOREIGN_PLACEHOLDERS: [(&str, &str); 5] = [
 ];
 
 /// Refuses a placeholder of GNU parallel. Left as it is, it would make all commands write the same file.
-pub(super) fn check_placeholders(text: &str) -> Result<(), String> {
+pub fn check_placeholders(text: &str) -> Result<(), String> {
     for (foreign, ours) in FOREIGN_PLACEHOLDERS {
         let mut befores = text
             .match_indices(foreign)
@@ -37,8 +38,9 @@ pub(super) fn check_placeholders(text: &str) -> Result<(), String> {
     Ok(())
 }
 
+/// A parsed command.
 #[derive(Debug)]
-pub(super) struct Template<'a> {
+pub struct Template<'a> {
     /// The text before each placeholder, and the syntax around that.
     parts: Vec<(&'a str, Syntax)>,
     /// The text after the last one.
@@ -62,7 +64,8 @@ enum Syntax {
 }
 
 impl<'a> Template<'a> {
-    pub(super) fn parse(text: &'a str) -> Self {
+    /// Finds the placeholders of a command.
+    pub fn parse(text: &'a str) -> Self {
         use Syntax::{Arithmetic, Backquotes, Command, Comment, DoubleQuotes, SingleQuotes};
         let (mut parts, mut open, mut start, mut at) = (Vec::new(), Vec::new(), 0, 0);
         let (mut begins_word, mut is_in_parameter) = (true, false);
@@ -114,19 +117,19 @@ impl<'a> Template<'a> {
     }
 
     /// Returns whether it has a placeholder, or names the variable.
-    pub(super) fn uses_input(&self) -> bool {
+    pub fn uses_input(&self) -> bool {
         !self.parts.is_empty() || self.end.contains(INPUT_VARIABLE)
     }
 
     /// Returns whether the shell calculates with the input, and so would evaluate any other than a number.
-    pub(super) fn needs_number(&self) -> bool {
+    pub fn needs_number(&self) -> bool {
         self.parts
             .iter()
             .any(|it| matches!(it.1, Syntax::Arithmetic | Syntax::Digits))
     }
 
     /// Returns whether a placeholder may be in a here-document, where the quotes around the input would stay.
-    pub(super) fn may_be_in_here_document(&self) -> bool {
+    pub fn may_be_in_here_document(&self) -> bool {
         let before: String = self.parts.iter().map(|it| it.0).collect();
         before
             .split_once("<<")
@@ -134,7 +137,7 @@ impl<'a> Template<'a> {
     }
 
     /// Returns the shell command that takes the input from its variable.
-    pub(super) fn script(&self) -> String {
+    pub fn script(&self) -> String {
         self.fill(|syntax| match syntax {
             Syntax::Command | Syntax::Backquotes => format!("\"${{{INPUT_VARIABLE}}}\""),
             Syntax::SingleQuotes => format!("'\"${{{INPUT_VARIABLE}}}\"'"),
@@ -146,7 +149,7 @@ impl<'a> Template<'a> {
     }
 
     /// Returns the command as a user would type it for this input.
-    pub(super) fn shown(&self, input: &str) -> String {
+    pub fn shown(&self, input: &str) -> String {
         let quoted = shell::argument(input);
         if self.parts.is_empty() {
             return format!("{INPUT_VARIABLE}={quoted}; {}", self.end);

@@ -17,6 +17,9 @@ const MAX_PAUSE: Duration = Duration::from_secs(30);
 /// The pause while a command saves its free repeats for a busy agent.
 const LONG_PAUSE: Duration = Duration::from_secs(600);
 
+/// The pause of an agent whose disk is full.
+const FULL_DISK_PAUSE: Duration = Duration::from_secs(5);
+
 /// Time for which a command must run to show that its agent works again.
 const PROOF_TIME: Duration = Duration::from_secs(3);
 
@@ -92,12 +95,12 @@ impl Agents {
     /// Returns whether a suitable agent has not failed, or `None` if that is not known.
     pub(super) fn has_alternative(&self) -> Option<bool> {
         let mut suitable = self.suitable.as_ref()?.iter();
-        Some(suitable.any(|agent| self.trust(agent) == Trust::Sound))
+        Some(suitable.any(|agent| self.failing.get(agent).is_none_or(|it| it.failures == 0)))
     }
 
     /// Returns whether enough agents fail to expect the same of the others.
     pub(super) fn are_many_failing(&self) -> bool {
-        self.failing.len() >= CONVINCING_AGENTS
+        self.failing.values().filter(|it| it.failures > 0).count() >= CONVINCING_AGENTS
     }
 
     /// Returns whether launches keep failing, and are not expected to succeed on any agent.
@@ -129,6 +132,15 @@ impl Agents {
         };
         self.failing.insert(task.agent.clone(), failing);
         Some(pause)
+    }
+
+    /// Pauses an agent whose disk is full. That says nothing about the commands, so it never makes a batch hopeless.
+    pub(super) fn lacks_space(&mut self, agent: &str, now: Duration) {
+        let failing = Failing {
+            failures: 0,
+            stage: Stage::Paused(now + FULL_DISK_PAUSE),
+        };
+        self.failing.insert(agent.to_owned(), failing);
     }
 
     /// Prolongs the pause that an agent has just begun. Returns its length.

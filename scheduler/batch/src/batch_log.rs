@@ -15,10 +15,10 @@ use serde::{Deserialize, Serialize};
 use crate::ended::exit_status;
 
 /// The start of a log of any version.
-pub(crate) const MARK: &str = "# mesos run, log format ";
+pub const MARK: &str = "# mesos run, log format ";
 
 /// The first two lines: the version and the columns.
-pub(crate) const HEAD: &str = "# mesos run, log format 1\n\
+pub const HEAD: &str = "# mesos run, log format 1\n\
     name\tresult\texit\thost\tstart\tseconds\tattempts\trepeats\tcommand\tmessage\t\
     task\tframework\tagent\texecutor\n";
 
@@ -43,16 +43,19 @@ pub struct Record {
 
 /// The IDs and times of a command's last task.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct LastRun {
-    pub(crate) task: String,
-    pub(crate) framework: String,
-    pub(crate) agent: String,
+pub struct LastRun {
+    /// The task's ID.
+    pub task: String,
+    /// The ID of its framework.
+    pub framework: String,
+    /// The ID of its agent.
+    pub agent: String,
     /// The executor that it has shared.
-    pub(crate) executor: Option<String>,
+    pub executor: Option<String>,
     /// Time of the launch, since 1970.
-    pub(crate) start_millis: u64,
+    pub start_millis: u64,
     /// Time from the launch to the end.
-    pub(crate) millis: u64,
+    pub millis: u64,
 }
 
 /// Returns the result of the command with this name or number. `None` if the log has none.
@@ -125,6 +128,11 @@ impl Record {
         self.run.as_ref().map_or(&self.name, |it| &it.task)
     }
 
+    /// Returns its last task, unless that was lost or an earlier release has run it.
+    pub const fn run(&self) -> Option<&LastRun> {
+        self.run.as_ref()
+    }
+
     /// Returns whether the command has used up its attempts.
     pub const fn has_failed(&self) -> bool {
         !self.finished
@@ -171,7 +179,7 @@ impl Record {
     }
 
     /// Returns the exit status, if the command has one.
-    pub(crate) fn exit(&self) -> Option<u8> {
+    pub fn exit(&self) -> Option<u8> {
         match self.finished {
             true => Some(0),
             false => exit_status(&self.message),

@@ -1,20 +1,20 @@
 //! Makes the task of a command.
 
-use std::collections::BTreeMap;
-use std::time::Duration;
-
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use messages::v1::command_info::Uri;
 use messages::v1::environment::Variable;
 use messages::v1::{DurationInfo, Environment, Label, TaskInfo, TaskState};
 use model::claims::make_preemptible;
 use model::image_container::{any_container, mesos_container};
 use model::image_rules::{ImageRules, USER_LABEL};
-use model::sandbox::SHARE_EXECUTOR_LABEL;
+use model::sandbox::{SHARE_EXECUTOR_LABEL, TASK_FILES_URI};
+use serde_json::json;
 
-use super::Setup;
 use super::job::Job;
-use super::template::{DECIMAL_VARIABLE, INPUT_VARIABLE, PLACEHOLDER};
+use crate::definition::{Script, Settings};
 use crate::ended::{Cause, Circumstances, Ended, exit_status};
 use crate::shell;
+use crate::template::{DECIMAL_VARIABLE, INPUT_VARIABLE, PLACEHOLDER};
 
 /// The variable with the command's number, from 1.
 const NUMBER_VARIABLE: &str = "MESOS_COMMAND_NUMBER";
@@ -22,41 +22,40 @@ const NUMBER_VARIABLE: &str = "MESOS_COMMAND_NUMBER";
 /// Exit status of a command that can't enter `--workdir`, as with systemd.
 const NO_WORKDIR: u8 = 200;
 
+/// The name of a script in its sandbox. Its own could be that of the output.
+const SCRIPT_FILE: &str = "script";
+
 /// The settings of all tasks. They are not stored, since variables may be secret.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Launch {
-    /// The Docker image in which the commands run.
-    pub(super) image: Option<String>,
-    /// The words that replace the image's command, as with `docker run`. `None` for shell commands.
-    pub(super) arguments: Option<Vec<String>>,
+    pub(super) settings: Settings,
     /// The shell command of all tasks, if they differ only in their input.
     pub(super) template: Option<String>,
-    /// The shell that runs the commands, unless that is `/bin/sh`.
-    pub(super) shell: Option<String>,
-    /// Whether the commands get files by `--file`.
-    pub(super) has_files: bool,
-    /// Whether the commands get or leave files, by `--file` or `--collect`.
-    pub(super) uses_sandbox: bool,
-    pub(super) env: BTreeMap<String, String>,
-    pub(super) timeout: Option<Duration>,
     /// Whether the tasks ask to share executors.
     pub(super) shares_executors: bool,
-    /// `--no-preemptible`.
-    pub(super) forbids_preemption: bool,
 }
 
 impl Launch {
     /// Returns the text that the shell gets for a command.
-    pub(super) fn script(&self, job: &Job, workdir: Option<&str>) -> String {
-        let command = self.template.as_ref().unwrap_or(&job.command);
-        let command = match self.shell.as_deref().map(shell::argument) {
-            Some(shell) => format!("exec {shell} -c {}", shell::argument(command)),
-            None => command.clone(),
+    pub(super) fn script(&self, job: &Job) -> String {
+        let (settings, command) = (
+            &self.settings,
+            self.template.as_ref().unwrap_or(&job.command),
+        );
+        let script = format!("\"$MESOS_SANDBOX/{SCRIPT_FILE}\"");
+        let command = match (
+            settings.shell.as_deref().map(shell::argument),
+            &settings.script,
+        ) {
+            (Some(shell), Some(_)) => format!("exec {shell} {script} {command}"),
+            (None, Some(_)) => format!("exec {script} {command}"),
+            (Some(shell), None) => format!("exec {shell} -c {}", shell::argument(command)),
+            (None, None) => command.clone(),
         };
-        match workdir.map(shell::argument) {
+        match settings.workdir.as_deref().map(shell::argument) {
             Some(workdir) => format!("cd {workdir} || exit {NO_WORKDIR}; {command}"),
-            None if !self.uses_sandbox => command,
-            None if self.image.is_some() => format!("cd \"$MESOS_SANDBOX\" || exit; {command}"),
+            None if !settings.uses_sandbox() => command,
+            None if settings.image.is_some() => format!("cd \"$MESOS_SANDBOX\" || exit; {command}"),
             // A shared executor starts this form without a shell.
             None if is_one_call(&command) => format!("exec {command}"),
             None => command,
@@ -64,14 +63,23 @@ impl Launch {
     }
 
     /// Adds all settings to the task of the command with this number.
-    pub(super) fn complete(&self, task: &mut TaskInfo, number: usize, job: &Job, setup: &Setup) {
+    pub(super) fn complete(&self, task: &mut TaskInfo, number: usize, job: &Job) {
         let variable = |(name, value): (&str, &String)| Variable {
             name: name.to_owned(),
             value: Some(value.clone()),
             ..Variable::default()
         };
-        let number = number.to_string();
-        let given = self.env.iter().map(|(name, value)| (name.as_str(), value));
+        let (settings, number) = (&self.settings, number.to_string());
+        let home = settings
+            .home
+            .iter()
+            .filter(|_| !settings.env.0.contains_key("HOME"));
+        let given = settings
+            .env
+            .0
+            .iter()
+            .map(|(name, value)| (name.as_str(), value));
+        let given = home.map(|it| ("HOME", it)).chain(given);
         let input = job.input.as_ref().map(|input| (INPUT_VARIABLE, input));
         let calculates = self
             .template
@@ -90,8 +98,16 @@ impl Launch {
         });
         command
             .uris
-            .extend(setup.upload.as_ref().map(|it| it.uri()));
-        if let Some(words) = &self.arguments {
+            .extend(settings.upload.as_ref().map(|it| it.uri()));
+        command.user.clone_from(&settings.user);
+        if let Some(script) = &settings.script {
+            command.uris.push(Uri {
+                value: TASK_FILES_URI.to_owned(),
+                ..Uri::default()
+            });
+            task.data = Some(script_file(script).into());
+        }
+        if let Some(words) = &settings.arguments {
             let filled = words.iter().map(|word| match &job.input {
                 Some(input) => word.replace(PLACEHOLDER, input),
                 None => word.clone(),
@@ -99,8 +115,8 @@ impl Launch {
             (command.shell, command.value) = (Some(false), None);
             command.arguments = filled.collect();
         }
-        if let Some(image) = &self.image {
-            if setup.is_confined {
+        if let Some(image) = &settings.image {
+            if settings.is_confined {
                 task.container = Some(mesos_container(image));
                 add_label(task, USER_LABEL, "");
             } else {
@@ -108,16 +124,23 @@ impl Launch {
             }
             ImageRules::Docker.mark(task);
         }
-        task.max_completion_time = self.timeout.map(|time| DurationInfo {
+        task.max_completion_time = settings.timeout.map(|time| DurationInfo {
             nanoseconds: time.as_nanos().try_into().unwrap_or(i64::MAX),
         });
         if self.shares_executors && job.may_share() {
             add_label(task, SHARE_EXECUTOR_LABEL, "true");
         }
-        if !self.forbids_preemption {
+        if !settings.forbids_preemption {
             make_preemptible(task);
         }
     }
+}
+
+/// Returns the task's data from which the agent's fetcher writes a script.
+fn script_file(script: &Script) -> Vec<u8> {
+    let base64 = BASE64_STANDARD.encode(&script.text);
+    let file = json!({"path": SCRIPT_FILE, "mode": 0o755, "base64": base64, "has_secret": false});
+    json!({"files": [file]}).to_string().into_bytes()
 }
 
 pub(super) fn label(key: &str, value: &str) -> Label {

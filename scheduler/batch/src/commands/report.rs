@@ -11,14 +11,16 @@ const REMEMBERED_TASKS: usize = 1000;
 
 /// The flags that a suggested command needs to find the batch.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(super) struct Hints {
-    pub(super) master: Option<String>,
-    pub(super) log: Option<String>,
+pub struct Hints {
+    /// The value of `--master`.
+    pub master: Option<String>,
+    /// The value of `--log`.
+    pub log: Option<String>,
 }
 
 impl Hints {
-    /// Returns a command of `mesos` for the task with this name.
-    fn command(&self, verb: &str, name: &str) -> String {
+    /// Returns a command of `mesos` for the task or batch with this name.
+    pub fn command(&self, verb: &str, name: &str) -> String {
         let master = self.master.as_ref().map(|it| format!("--master={it}"));
         let log = self.log.as_ref().map(|it| format!("--log={it}"));
         let words = ["mesos".to_owned()].into_iter().chain(master);
@@ -28,11 +30,6 @@ impl Hints {
 }
 
 impl Commands {
-    /// Returns a command of `mesos` that finds this batch's cluster.
-    pub(crate) fn hint(&self, verb: &str, name: &str) -> String {
-        self.hints.command(verb, name)
-    }
-
     /// Returns a line for each command with its result, host and text. The failed ones come last, where
     /// a terminal still shows them.
     pub fn table(&self) -> String {
@@ -62,11 +59,7 @@ impl Commands {
         let finished = self.jobs.iter().filter(|job| job.has_finished()).count();
         let mut lines = vec![format!("{finished} of {total} commands finished")];
         let left = total.saturating_sub(self.done);
-        if left > 0 && self.is_stopped() {
-            let reason = match self.phase {
-                Phase::Refused => "no agent could start a command",
-                _ => "--max_failures was reached",
-            };
+        if let Some(reason) = self.stop().filter(|_| left > 0) {
             lines.push(format!("Stopped with {left} not done: {reason}."));
         }
         let repeats: u64 = self.jobs.iter().map(|job| u64::from(job.repeats)).sum();
@@ -87,13 +80,16 @@ impl Commands {
         }
         // The master remembers the later ones.
         if let Some(index) = self.jobs.iter().rposition(Job::has_failed) {
-            let command = self.hints.command("why", &self.name(index));
+            let command = self.terminal.hints.command("why", &self.name(index));
             lines.push(format!("`{command}` shows why a command failed."));
         } else if let Some(index) = self.jobs.iter().rposition(Job::has_finished) {
-            let command = self.hints.command("logs", &self.name(index));
+            let command = self.terminal.hints.command("logs", &self.name(index));
             lines.push(format!("`{command}` shows the output of a command."));
         }
-        if total > REMEMBERED_TASKS && self.hints.log.is_none() && !self.is_detached() {
+        if total > REMEMBERED_TASKS
+            && self.terminal.hints.log.is_none()
+            && self.terminal.job_run.is_none()
+        {
             lines.push(format!(
                 "Without --log, that works only for the last {REMEMBERED_TASKS} commands. The output \
                  of the others is on their hosts: run `find WORK_DIR -name 'NAME.*'` there."

@@ -6,6 +6,9 @@ use messages::v1::task_status::{Reason, Source};
 use messages::v1::{TaskState, TaskStatus};
 use serde::{Deserialize, Serialize};
 
+/// Maximum time to wait for an agent's update after an [end without details](is_end_without_details).
+pub const DETAILS_TIMEOUT: Duration = Duration::from_secs(15);
+
 /// Result of a task.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Ended {
@@ -52,6 +55,9 @@ pub struct Circumstances {
     /// Whether the master has killed it for a more urgent task.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_preempted: bool,
+    /// Whether the agent has refused it for a full disk.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) lacks_space: bool,
     /// Framework ID. Empty if no status has reported the end.
     pub(crate) framework: String,
     /// ID of the executor, if the task has shared one.
@@ -61,6 +67,22 @@ pub struct Circumstances {
 }
 
 impl Ended {
+    /// Returns the end of a task that was given up, since the agent on this host stayed unreachable.
+    pub fn given_up(host: &str) -> Self {
+        Self::Lost {
+            state: TaskState::TaskUnreachable,
+            message: format!("the agent on {host} did not return"),
+        }
+    }
+
+    /// Returns the end of a task whose framework the master has removed.
+    pub fn with_framework() -> Self {
+        Self::Lost {
+            state: TaskState::TaskGone,
+            message: "the framework was removed".to_owned(),
+        }
+    }
+
     /// Returns the cause as far as the state alone tells it.
     const fn cause(&self) -> Cause {
         match self {
@@ -72,11 +94,12 @@ impl Ended {
 
 impl Circumstances {
     /// Returns those of an end that no status has reported.
-    pub(crate) const fn unknown(end: &Ended) -> Self {
+    pub const fn unknown(end: &Ended) -> Self {
         Self {
             cause: end.cause(),
             is_out_of_time: false,
             is_preempted: false,
+            lacks_space: false,
             framework: String::new(),
             executor: None,
             time: None,
@@ -84,7 +107,7 @@ impl Circumstances {
     }
 
     /// Reads them from the status that has reported `end`.
-    pub(crate) fn of(end: &Ended, status: &TaskStatus, framework: &str) -> Self {
+    pub fn of(end: &Ended, status: &TaskStatus, framework: &str) -> Self {
         let executor = status.executor_id.as_ref().map(|id| &id.value);
         let time = status.timestamp.map(Duration::try_from_secs_f64);
         Self {
@@ -92,11 +115,24 @@ impl Circumstances {
             is_out_of_time: status.reason() == Reason::MaxCompletionTimeReached,
             is_preempted: status.state() == TaskState::TaskKilled
                 && status.reason() == Reason::ContainerPreempted,
+            // A status has no code for it, so agents use the system's words.
+            lacks_space: status.reason() == Reason::ContainerLaunchFailed
+                && status.message().contains("No space left on device"),
             framework: framework.to_owned(),
             executor: executor.filter(|id| **id != status.task_id.value).cloned(),
             time: time.and_then(Result::ok),
         }
     }
+}
+
+/// Returns whether a status is the master's summary of an end that an agent has reported. The agent repeats its own
+/// update, which tells the cause and the sandbox.
+pub fn is_end_without_details(status: &TaskStatus) -> bool {
+    use TaskState::{TaskFailed, TaskFinished, TaskKilled};
+    matches!(
+        status.reason(),
+        Reason::Reconciliation | Reason::AgentReregistered
+    ) && matches!(status.state(), TaskFinished | TaskFailed | TaskKilled)
 }
 
 /// Returns the cause of an end, if its reason names another than the command.

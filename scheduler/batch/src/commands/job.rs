@@ -11,88 +11,102 @@ use crate::ended::{Cause, Circumstances, Ended};
 use crate::tasks::Task;
 
 /// Maximum number of times that a command runs again without using up an attempt.
-pub(super) const MAX_REPEATS: u32 = 10;
+pub const MAX_REPEATS: u32 = 10;
 
 /// Maximum number of those after the end of its executor, which the command may have caused itself.
-pub(super) const MAX_CRASHES: u32 = 5;
+pub const MAX_CRASHES: u32 = 5;
 
 /// A command.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Job {
+pub(crate) struct Job {
     /// The shell command. Of a template, this is only shown: the task gets `input` in a variable.
-    pub(super) command: String,
+    pub(crate) command: String,
     /// The line or number for the template.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) input: Option<String>,
+    pub(crate) input: Option<String>,
     /// Number of attempts that have failed.
-    failures: u32,
+    pub(crate) failures: u32,
     /// Number of ends that were not the command's fault, and cost no attempt.
-    pub(super) repeats: u32,
+    pub(crate) repeats: u32,
     /// Number of those in which its executor ended.
-    crashes: u32,
+    pub(crate) crashes: u32,
     /// Number of runs that were preempted. They cost nothing, and have no limit.
     #[serde(skip_serializing_if = "is_zero")]
-    pub(super) preemptions: u64,
+    pub(crate) preemptions: u64,
     /// Milliseconds for which those have run.
     #[serde(skip_serializing_if = "is_zero")]
-    pub(super) preempted_millis: u64,
+    pub(crate) preempted_millis: u64,
     /// Host of the last run.
-    pub(super) host: Option<String>,
+    pub(crate) host: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    run: Option<Box<LastRun>>,
-    pub(super) result: Option<JobResult>,
+    pub(crate) run: Option<Box<LastRun>>,
+    pub(crate) result: Option<JobResult>,
     /// The reason why an agent could not start it.
     #[serde(skip)]
-    refusal: Option<String>,
+    pub(crate) refusal: Option<String>,
+    /// The number of its last task that has ended. A restart keeps it, so that a repeated update counts once.
+    #[serde(skip)]
+    pub(crate) last_launch: u64,
 }
 
 /// The result of a command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct JobResult {
-    pub(super) finished: bool,
-    pub(super) message: String,
+pub(crate) struct JobResult {
+    pub(crate) finished: bool,
+    pub(crate) message: String,
 }
 
 impl Job {
-    pub(super) fn new(command: String) -> Self {
+    pub(crate) fn new((command, input): (String, Option<String>)) -> Self {
         Self {
             command,
+            input,
             ..Self::default()
         }
     }
 
-    pub(super) fn with_input(self, input: String) -> Self {
-        let input = Some(input);
-        Self { input, ..self }
+    /// Forgets its result and its attempts.
+    pub(crate) fn restart(&mut self) {
+        let Self {
+            command,
+            input,
+            last_launch,
+            ..
+        } = std::mem::take(self);
+        *self = Self {
+            last_launch,
+            ..Self::new((command, input))
+        };
     }
 
-    pub(super) fn has_finished(&self) -> bool {
+    pub(crate) fn has_finished(&self) -> bool {
         self.result.as_ref().is_some_and(|result| result.finished)
     }
 
-    pub(super) fn has_failed(&self) -> bool {
+    pub(crate) fn has_failed(&self) -> bool {
         self.result.as_ref().is_some_and(|result| !result.finished)
     }
 
     /// Returns whether it may share an executor. After a crash it gets its own, since one of an older
     /// agent has other commands at the same time, and either may have ended it.
-    pub(super) const fn may_share(&self) -> bool {
+    pub(crate) const fn may_share(&self) -> bool {
         self.crashes == 0
     }
 
     /// Returns its place in the queue, the lowest first. So a failing agent is tried with other
     /// commands each time, and uses up the repeats of none.
-    pub(super) const fn rank(&self) -> u32 {
+    pub(crate) const fn rank(&self) -> u32 {
         self.repeats
     }
 
     /// Remembers where and when a task of the command has run.
-    pub(super) fn note_run(&mut self, task: &Task, details: &Circumstances, now: Duration) {
+    pub(crate) fn note_run(&mut self, task: &Task, details: &Circumstances, now: Duration) {
         // The task may have ended long before this process started.
         let ended = details.time.map_or(now, |time| time.min(now));
         let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         self.host = Some(task.host.clone());
+        self.last_launch = task.number;
         self.run = (!details.framework.is_empty()).then(|| {
             Box::new(LastRun {
                 task: format!("{}.{}", task.name, task.number),
@@ -106,13 +120,13 @@ impl Job {
     }
 
     /// Counts the last run as preempted.
-    pub(super) fn count_preemption(&mut self) {
+    pub(crate) fn count_preemption(&mut self) {
         self.preemptions += 1;
         self.preempted_millis += self.run.as_ref().map_or(0, |it| it.millis);
     }
 
     /// Counts the end of a task as a success, a free repeat or a failed attempt.
-    pub(super) fn charge(&mut self, end: &Ended, cause: Cause, attempts: u32) {
+    pub(crate) fn charge(&mut self, end: &Ended, cause: Cause, attempts: u32) {
         let (finished, mut message) = (*end == Ended::Finished, message(end));
         if cause != Cause::Command {
             let is_crash = cause == Cause::Executor;
@@ -131,7 +145,7 @@ impl Job {
     }
 
     /// Fails the command if the last agent could not start it. Returns whether that is so.
-    pub(super) fn fail_if_refused(&mut self) -> bool {
+    pub(crate) fn fail_if_refused(&mut self) -> bool {
         let Some(message) = self.refusal.take() else {
             return false;
         };
@@ -144,16 +158,25 @@ impl Job {
         true
     }
 
+    /// Returns the number of its attempts that have ended.
+    pub(crate) fn attempts(&self) -> u32 {
+        self.failures + u32::from(self.has_finished())
+    }
+
+    /// Returns the number of its runs that cost no attempt.
+    pub(crate) fn free_repeats(&self) -> u32 {
+        u32::try_from(self.preemptions).map_or(u32::MAX, |it| it.saturating_add(self.repeats))
+    }
+
     /// Returns its line of the log, if it has a result.
-    pub(super) fn record(&self, name: String) -> Option<Record> {
+    pub(crate) fn record(&self, name: String) -> Option<Record> {
         let result = self.result.as_ref()?;
         Some(Record {
             name,
             finished: result.finished,
             host: self.host.clone().unwrap_or_default(),
-            attempts: self.failures + u32::from(result.finished),
-            repeats: u32::try_from(self.preemptions)
-                .map_or(u32::MAX, |it| it.saturating_add(self.repeats)),
+            attempts: self.attempts(),
+            repeats: self.free_repeats(),
             command: self.command.clone(),
             message: result.message.clone(),
             run: self.run.as_deref().cloned(),
@@ -166,7 +189,7 @@ fn is_zero(number: &u64) -> bool {
 }
 
 /// Describes an end that is no success.
-pub(super) fn message(end: &Ended) -> String {
+pub(crate) fn message(end: &Ended) -> String {
     match end {
         Ended::Finished => String::new(),
         Ended::Failed {

@@ -1,0 +1,93 @@
+//! The table in a folder of results, which leads from each command's input to its files.
+
+use std::fs::{self, File};
+use std::io::{self, BufWriter, Write as _};
+use std::path::PathBuf;
+
+use scheduler_batch::api::CommandStatus;
+
+use super::Folder;
+
+const FILE: &str = "commands.tsv";
+const HEAD: &str = "number\tname\tinput\tstate\texit_code\tfiles\n";
+
+/// Stands for a value that is missing.
+const NONE: &str = "-";
+
+/// A table that is being written. It replaces the earlier one once it is complete.
+pub struct Table<'a> {
+    folder: &'a Folder,
+    part: PathBuf,
+    file: BufWriter<File>,
+}
+
+impl Folder {
+    /// Starts to write the table of its commands.
+    ///
+    /// # Errors
+    ///
+    /// If the file can't be written.
+    pub fn table(&self) -> Result<Table<'_>, String> {
+        let part = self
+            .path
+            .join(format!(".{FILE}.{}.part", std::process::id()));
+        let mut file = BufWriter::new(File::create(&part).map_err(|it| unwritable(self, &it))?);
+        file.write_all(HEAD.as_bytes())
+            .map_err(|it| unwritable(self, &it))?;
+        Ok(Table {
+            folder: self,
+            part,
+            file,
+        })
+    }
+}
+
+impl Table<'_> {
+    /// Adds the line of a command. One without an input has its own text there.
+    ///
+    /// # Errors
+    ///
+    /// If the file can't be written.
+    pub fn add(&mut self, command: &CommandStatus) -> Result<(), String> {
+        let input = command.input.as_ref().unwrap_or(&command.command);
+        let input = input
+            .replace('\t', r"\t")
+            .replace('\n', r"\n")
+            .replace('\r', r"\r");
+        let exit_code = command.exit_code.map(|it| it.to_string());
+        let files = self.folder.main_copy(&command.name);
+        let [exit_code, files] = [&exit_code, &files].map(|it| it.as_deref().unwrap_or(NONE));
+        let (number, name, state) = (command.number, &command.name, command.state.word());
+        writeln!(
+            self.file,
+            "{number}\t{name}\t{input}\t{state}\t{exit_code}\t{files}"
+        )
+        .map_err(|it| unwritable(self.folder, &it))
+    }
+
+    /// Gives the table its name.
+    ///
+    /// # Errors
+    ///
+    /// If the file can't be written.
+    pub fn finish(mut self) -> Result<(), String> {
+        let renamed = self
+            .file
+            .flush()
+            .and_then(|()| fs::rename(&self.part, self.folder.path.join(FILE)));
+        renamed.map_err(|it| unwritable(self.folder, &it))
+    }
+}
+
+impl Drop for Table<'_> {
+    fn drop(&mut self) {
+        let _ = fs::remove_file(&self.part);
+    }
+}
+
+fn unwritable(folder: &Folder, error: &io::Error) -> String {
+    format!(
+        "Can't write '{}': {error}",
+        folder.path.join(FILE).display()
+    )
+}

@@ -1,0 +1,475 @@
+//! Runs commands until they end, as many in parallel as the cluster has room for.
+//!
+//! This file decides what runs next and what an end costs. `agents` decides which agents are avoided, `job` has the
+//! stored part of a command, `launch` makes its task, `list` sets the commands, and `report` tells the results.
+
+mod agents;
+mod job;
+mod launch;
+mod list;
+mod maintenance;
+mod report;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use messages::v1::{self, Label, Offer, TaskInfo};
+use model::AgentId;
+use serde::{Deserialize, Serialize};
+use tracing::warn;
+
+use self::agents::{Agents, Trust};
+pub(crate) use self::job::{Job, JobResult};
+pub use self::job::{MAX_CRASHES, MAX_REPEATS};
+use self::launch::Launch;
+pub use self::list::{ListError, OtherCommands};
+use self::maintenance::Maintenance;
+pub use self::report::Hints;
+use crate::api::{Stop, Wait};
+use crate::batch_log::Record;
+use crate::definition::Settings;
+use crate::ended::{Cause, Circumstances, Ended};
+use crate::{Needs, Run, Tally, Task, Tasks};
+
+/// The framework's label with the value of `--at_most`, for `mesos why`.
+pub const AT_MOST_LABEL: &str = "mesos.at_most";
+
+/// The framework's label while it avoids agents because of their maintenance.
+pub const MAINTENANCE_LABEL: &str = "mesos.avoids_maintenance";
+
+/// Number of its free repeats that a command may spend on failing agents while others do the work.
+pub const MAX_TRIALS: u32 = 3;
+
+/// Version of the stored plan. The first had no number.
+const FORMAT: u32 = 2;
+
+/// The commands of a batch and their results. `mesos run --state` stores it as JSON.
+///
+/// Its host owns the [`Tasks`], and `now` is always the time since 1970.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Commands {
+    #[serde(default)]
+    format: Format,
+    /// Beginning of the names of the tasks.
+    #[serde(default = "list::default_prefix")]
+    prefix: String,
+    /// These four settings are stored, since the changes after a stored state apply before the flags do.
+    needs: Needs,
+    attempts: u32,
+    at_most: Option<usize>,
+    #[serde(default)]
+    workdir: Option<String>,
+    jobs: Vec<Job>,
+    /// The run of its job for which a detached batch of release 1.13 has last worked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    job_run: Option<u64>,
+    /// Number of commands with a result.
+    done: usize,
+    /// Number of those that have failed.
+    #[serde(skip)]
+    failed: usize,
+    /// The commands to launch, as their [rank](Job::rank) and their index in `jobs`. After a restart,
+    /// it also has those that still run.
+    #[serde(skip)]
+    queue: BTreeSet<(u32, usize)>,
+    /// Indexes of the commands that had a task when the state was loaded.
+    #[serde(skip)]
+    inherited: BTreeSet<usize>,
+    /// Indexes of the commands whose results [`Self::take_results`] has not returned.
+    #[serde(skip)]
+    unrecorded: Vec<usize>,
+    #[serde(skip)]
+    agents: Agents,
+    #[serde(skip)]
+    maintenance: Maintenance,
+    #[serde(skip)]
+    launch: Launch,
+    #[serde(skip)]
+    phase: Phase,
+    /// The settings of a host in a terminal.
+    #[serde(skip)]
+    pub terminal: Terminal,
+}
+
+/// The settings of `mesos run` that concern no task.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Terminal {
+    /// The flags that the commands in the report need.
+    pub hints: Hints,
+    /// `--only_output`.
+    pub shows_only_output: bool,
+    /// A copy to read in place of the file of `--commands` or `--each_line`.
+    pub input: Option<std::path::PathBuf>,
+    /// The number of its job's run, in a detached batch of release 1.13.
+    pub job_run: Option<u64>,
+}
+
+/// The life of a batch in one process.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Phase {
+    /// The stored changes are being applied.
+    #[default]
+    Loading,
+    /// No command is known to have started, so a launch may fail because of the user's flags.
+    Starting,
+    /// A command has run, so a failed launch is the fault of its agent.
+    Running,
+    /// No agent could start any command.
+    Refused,
+}
+
+/// Stores [`FORMAT`], and refuses a later one.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[serde(try_from = "u32", into = "u32")]
+struct Format;
+
+impl TryFrom<u32> for Format {
+    type Error = String;
+
+    fn try_from(format: u32) -> Result<Self, String> {
+        let checked = model::release::check_format(format, FORMAT);
+        checked.map(|()| Self).map_err(|it| it.to_string())
+    }
+}
+
+impl From<Format> for u32 {
+    fn from(_: Format) -> Self {
+        FORMAT
+    }
+}
+
+// === facts ===
+
+impl Commands {
+    /// Returns the settings of its commands.
+    pub const fn settings(&self) -> &Settings {
+        &self.launch.settings
+    }
+
+    /// Returns the number of its commands.
+    pub const fn count(&self) -> usize {
+        self.jobs.len()
+    }
+
+    /// Returns its progress.
+    pub fn counts(&self, tasks: &Tasks) -> Tally {
+        Tally {
+            total: self.jobs.len(),
+            done: self.done,
+            failed: self.failed,
+            running: tasks.len(),
+        }
+    }
+
+    /// Returns whether every command has succeeded.
+    pub fn succeeded(&self) -> bool {
+        self.jobs.iter().all(Job::has_finished)
+    }
+
+    /// Returns whether no command runs or will run.
+    pub fn is_over(&self, tasks: &Tasks) -> bool {
+        (self.done == self.jobs.len() || self.stop().is_some()) && tasks.is_empty()
+    }
+
+    /// Returns the labels by which commands and pages know the framework of this one batch.
+    pub fn labels(&self, tasks: &Tasks) -> Vec<Label> {
+        let mut labels = vec![self.counts(tasks).progress().label()];
+        let at_most = self.at_most.map(|it| it.to_string());
+        labels.extend(at_most.map(|it| launch::label(AT_MOST_LABEL, &it)));
+        if !self.maintenance.agents.is_empty() {
+            labels.push(launch::label(MAINTENANCE_LABEL, "true"));
+        }
+        labels
+    }
+
+    /// Returns the agents on which room would be of no use.
+    pub fn unusable_agents(&self) -> BTreeSet<AgentId> {
+        self.maintenance.agents.clone()
+    }
+
+    /// Returns the task of a command that has failed, and has run in its sandbox.
+    pub fn failed_in_sandbox(&self) -> Option<v1::Task> {
+        let index = self.jobs.iter().rposition(Job::has_failed)?;
+        let record = self.jobs.get(index)?.record(self.name(index))?;
+        record
+            .task()
+            .filter(|_| self.workdir.is_none() && record.exit().is_some())
+    }
+
+    /// Returns the results that it has not returned before, including the stored ones.
+    pub fn take_records(&mut self) -> Vec<Record> {
+        let indexes = self.take_results().into_iter();
+        let record = |index| self.jobs.get::<usize>(index)?.record(self.name(index));
+        indexes.filter_map(record).collect()
+    }
+
+    /// Like [`Self::take_records`], but returns only the commands' indexes.
+    pub(crate) fn take_results(&mut self) -> Vec<usize> {
+        std::mem::take(&mut self.unrecorded)
+    }
+
+    pub(crate) fn jobs(&self) -> &[Job] {
+        &self.jobs
+    }
+
+    /// Returns the name of a command's tasks.
+    pub(crate) fn name(&self, index: usize) -> String {
+        format!("{}-{}", self.prefix, index + 1)
+    }
+
+    pub(crate) fn index(&self, name: &str) -> Option<usize> {
+        let number = name.strip_prefix(self.prefix.as_str())?;
+        let number: usize = number.strip_prefix('-')?.parse().ok()?;
+        number.checked_sub(1)
+    }
+
+    /// Returns the reason why the commands without a result will not be launched, if there is one.
+    pub(crate) fn stop(&self) -> Option<Stop> {
+        if self.phase == Phase::Refused {
+            return Some(Stop::StartsNowhere);
+        }
+        let most = self.settings().max_failures?;
+        (self.failed >= most).then_some(Stop::MaxFailures)
+    }
+
+    /// Returns a reason of its own why waiting commands don't start, if there is one.
+    pub(crate) fn wait(&self, tasks: &Tasks) -> Option<Wait> {
+        match self.at_most {
+            Some(most) if tasks.len() >= most => Some(Wait::AtMost(most)),
+            _ if self.agents.are_stuck(tasks) => Some(Wait::AgentsFail),
+            _ => (!self.maintenance.agents.is_empty()).then_some(Wait::Maintenance),
+        }
+    }
+}
+
+// === launches ===
+
+impl Commands {
+    /// Returns the number of commands that may be launched now.
+    pub(crate) fn wanted_count(&self, tasks: &Tasks) -> usize {
+        let idle = self.jobs.len().saturating_sub(self.done + tasks.len());
+        let room = self
+            .at_most
+            .unwrap_or(usize::MAX)
+            .saturating_sub(tasks.len());
+        if self.stop().is_some() {
+            0
+        } else {
+            idle.min(room)
+        }
+    }
+
+    /// Iterates over those commands, the most urgent first.
+    pub fn each_wanted(&self, tasks: &Tasks) -> impl Iterator<Item = Run> {
+        let runs = self.queue.iter().filter_map(|it| self.run(it.1, tasks));
+        runs.take(self.wanted_count(tasks))
+    }
+
+    /// Places up to `most` commands. `take` gets one and the index of an offer, and has it launched there if it fits.
+    /// Returns a command that didn't fit.
+    pub fn place_some(
+        &mut self,
+        tasks: &Tasks,
+        offers: &[Offer],
+        most: usize,
+        now: Duration,
+        mut take: impl FnMut(&Run, usize) -> bool,
+    ) -> Option<Run> {
+        let timeout = self.settings().timeout;
+        let usable = (offers.iter().enumerate())
+            .filter(|(_, offer)| self.maintenance.allows(offer, timeout, now));
+        let mut agents: Vec<_> = usable
+            .map(|(index, it)| (index, &it.agent_id.value))
+            .collect();
+        agents.sort_by_key(|(_, agent)| self.agents.trust(agent));
+        let mut room = self.wanted_count(tasks).min(most);
+        let (mut has_placed, mut left) = (false, None);
+        for (offer, agent) in agents {
+            while room > 0
+                && let trust @ (Trust::Sound | Trust::OnTrial) = self.agents.trust(agent)
+                && let Some((rank, run)) = self.first_in_queue(tasks)
+            {
+                let is_spared = trust == Trust::OnTrial
+                    && (self.starts_nowhere(tasks)
+                        || rank >= MAX_TRIALS && (has_placed || self.agents.has_sound_one(tasks)));
+                if is_spared {
+                    break;
+                }
+                if !take(&run, offer) {
+                    left = Some(run);
+                    break;
+                }
+                self.queue.pop_first();
+                self.agents.placed(agent, run.name);
+                (room, has_placed) = (room - 1, true);
+            }
+        }
+        left
+    }
+
+    /// Adds the settings of the batch to the task of a placed command.
+    pub fn complete(&self, task: &mut TaskInfo) {
+        if let Some(index) = self.index(&task.name)
+            && let Some(job) = self.jobs.get(index)
+        {
+            self.launch.complete(task, index + 1, job);
+        }
+    }
+
+    /// Returns the task that a command needs, unless it has one.
+    fn run(&self, index: usize, tasks: &Tasks) -> Option<Run> {
+        let (job, name) = (self.jobs.get(index)?, self.name(index));
+        let is_idle = tasks.of(&name).next().is_none();
+        is_idle.then(|| Run {
+            name,
+            command: self.launch.script(job),
+            needs: self.needs.clone(),
+        })
+    }
+
+    /// Returns the rank and the task of the next command. Drops those before it, which run already.
+    fn first_in_queue(&mut self, tasks: &Tasks) -> Option<(u32, Run)> {
+        loop {
+            let &(rank, index) = self.queue.first()?;
+            if let Some(run) = self.run(index, tasks) {
+                return Some((rank, run));
+            }
+            self.queue.pop_first();
+        }
+    }
+}
+
+// === ends ===
+
+impl Commands {
+    /// Records the end of a task, which has already been removed from the tasks.
+    pub fn task_ended(&mut self, task: &Task, end: &Ended, details: &Circumstances, now: Duration) {
+        let (end, cause) = launch::interpret(end, details, self.workdir.as_deref());
+        if details.lacks_space {
+            self.agents.lacks_space(&task.agent, now);
+        } else if self.phase != Phase::Loading {
+            self.judge_agent(task, &end, cause, now);
+        }
+        let attempts = self.attempts;
+        self.settle(&task.name, |job| {
+            job.note_run(task, details, now);
+            if details.is_preempted {
+                job.count_preemption();
+            } else if !details.lacks_space {
+                job.charge(&end, cause, attempts);
+            }
+        });
+    }
+
+    /// Records the end of a task that its host has killed. It costs nothing.
+    pub(crate) fn task_cancelled(&mut self, task: &Task, details: &Circumstances, now: Duration) {
+        self.agents.lost(task);
+        self.settle(&task.name, |job| job.note_run(task, details, now));
+    }
+
+    /// Fails a command that has no task and no result.
+    pub(crate) fn fail(&mut self, index: usize, message: &str) {
+        let (finished, message) = (false, message.to_owned());
+        self.settle(&self.name(index), |job| {
+            job.result = Some(JobResult { finished, message })
+        });
+    }
+
+    /// Changes a command without a result. Then counts the result that it has got, or else queues it.
+    fn settle(&mut self, name: &str, change: impl FnOnce(&mut Job)) {
+        let Some(index) = self.index(name) else {
+            return;
+        };
+        let Some(job) = self.jobs.get_mut(index).filter(|it| it.result.is_none()) else {
+            return;
+        };
+        self.queue.remove(&(job.rank(), index));
+        change(job);
+        match job.result.as_ref().map(|result| result.finished) {
+            Some(finished) => self.count_result(index, !finished),
+            None => self.queue.extend([(job.rank(), index)]),
+        }
+    }
+
+    /// Counts the result that a command has just got.
+    fn count_result(&mut self, index: usize, has_failed: bool) {
+        self.done += 1;
+        self.failed += usize::from(has_failed);
+        self.unrecorded.push(index);
+    }
+}
+
+// === failing agents ===
+
+impl Commands {
+    /// Follows the time. Call it whenever some has passed, or tasks have changed.
+    pub fn advance(&mut self, tasks: &Tasks, now: Duration) {
+        self.agents.tick(tasks, now);
+        if tasks.is_empty() && self.starts_nowhere(tasks) {
+            self.give_up();
+        }
+    }
+
+    /// Returns the next time when [`Self::advance`] is needed even without a change of the tasks.
+    pub fn deadline(&self, tasks: &Tasks) -> Option<Duration> {
+        self.agents.next(tasks)
+    }
+
+    /// Returns whether it needs calls of [`Self::set_suitable_agents`] now.
+    pub fn needs_agents(&self, tasks: &Tasks) -> bool {
+        self.agents.are_stuck(tasks)
+    }
+
+    /// Takes the IDs of the agents that have room for a command when they are idle.
+    pub fn set_suitable_agents(&mut self, suitable: BTreeSet<String>) {
+        self.agents.set_suitable(suitable);
+    }
+
+    /// Returns whether offers that were declined may now be of use, once for each such change.
+    pub fn take_need_of_offers(&mut self) -> bool {
+        self.agents.take_revival()
+    }
+
+    /// Stops a batch of which no command can start, as with a wrong image. Those that were tried fail.
+    fn give_up(&mut self) {
+        self.phase = Phase::Refused;
+        for (_, index) in std::mem::take(&mut self.queue) {
+            if self.jobs.get_mut(index).is_some_and(Job::fail_if_refused) {
+                self.count_result(index, true);
+            }
+        }
+    }
+
+    /// Learns from the end of a task whether its agent works.
+    fn judge_agent(&mut self, task: &Task, end: &Ended, cause: Cause, now: Duration) {
+        if self.phase == Phase::Starting && matches!(cause, Cause::Command | Cause::Executor) {
+            self.phase = Phase::Running;
+        }
+        match cause {
+            Cause::Command => self.agents.worked(task),
+            Cause::Launch | Cause::Executor => self.avoid_agent(task, end, cause, now),
+            Cause::Cluster => self.agents.lost(task),
+        }
+    }
+
+    fn avoid_agent(&mut self, task: &Task, end: &Ended, cause: Cause, now: Duration) {
+        let Some(mut pause) = self.agents.failed(task, now) else {
+            return;
+        };
+        let (name, host, mut reason) = (&task.name, &task.host, job::message(end));
+        let is_convinced = self.phase == Phase::Starting && self.agents.are_many_failing();
+        if cause == Cause::Launch && !is_convinced && self.agents.has_alternative() == Some(true) {
+            let job = self.index(name).and_then(|index| self.jobs.get(index));
+            if job.is_some_and(|job| job.rank() >= MAX_TRIALS) {
+                pause = self.agents.pause_long(&task.agent, now);
+            }
+            reason.push_str(". It waits for room on another agent");
+        }
+        warn!("avoiding the agent on {host} for {pause:?}: {name}: {reason}");
+    }
+
+    /// Returns whether the user's flags, and not some agents, seem to keep all commands from starting.
+    fn starts_nowhere(&self, tasks: &Tasks) -> bool {
+        self.phase == Phase::Starting && self.agents.are_hopeless(tasks)
+    }
+}

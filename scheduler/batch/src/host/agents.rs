@@ -1,0 +1,289 @@
+//! The master's list of agents, and the results that those keep.
+//!
+//! A result counts as lost while its agent is not in the list, and for good once the agent has removed its sandbox.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use extensions::Extension;
+use extensions::results::{Holdings, Review};
+use messages::v1::Offer;
+use messages::v1::master::response::{GetAgents, get_agents};
+use messages::v1::quota::QuotaConfig;
+use model::{Quantities, Resources, Role};
+use runtime_core::Pid;
+
+use super::{Effect, Host};
+use crate::api::BatchId;
+
+/// Interval at which the master is asked for its agents. Each agent adds a millisecond.
+const LIST_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Interval at which a new leader asks the master, and the agents that have not answered.
+const RECOVERY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Interval at which an agent with results gets a review. Each of its batches adds a millisecond.
+const REVIEW_INTERVAL: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Default)]
+pub(super) struct Agents {
+    /// The agents that the master has, by their IDs. `None` until it has told.
+    listed: Option<BTreeMap<String, Agent>>,
+    quotas: Vec<QuotaConfig>,
+    /// The agents that have got a task, with the times of their latest ones. A list that was requested before may lack them.
+    used: BTreeMap<String, Duration>,
+    /// The time of the request for the list, while it has no answer.
+    requested: Option<Duration>,
+    next_list: Duration,
+    /// The agents that can keep results, by their addresses.
+    keepers: BTreeMap<SocketAddr, Keeper>,
+    next_review: Option<Duration>,
+}
+
+#[derive(Debug)]
+struct Agent {
+    host: String,
+    /// `None` until it has returned to a new master.
+    address: Option<SocketAddr>,
+    release: String,
+    makes_offers: bool,
+    total: Resources,
+    allocated: Resources,
+}
+
+#[derive(Debug, Default)]
+struct Keeper {
+    /// The batches of its latest answer. `None` if it may have others.
+    batches: Option<Vec<BatchId>>,
+    next_review: Duration,
+}
+
+impl Agent {
+    fn new(listed: &get_agents::Agent) -> Option<(String, Self)> {
+        let agent = Self {
+            host: listed.agent_info.hostname.clone(),
+            address: listed.pid().parse::<Pid>().ok().map(|it| it.address),
+            release: listed.version.clone(),
+            makes_offers: listed.active && !listed.deactivated(),
+            total: Resources::from_proto_lossy(&listed.total_resources),
+            allocated: Resources::from_proto_lossy(&listed.allocated_resources),
+        };
+        Some((listed.agent_info.id.as_ref()?.value.clone(), agent))
+    }
+}
+
+impl Agents {
+    fn all(&self) -> impl Iterator<Item = (&String, &Agent)> {
+        self.listed.iter().flatten()
+    }
+
+    /// Returns an agent's host name, or else its ID.
+    pub(super) fn host<'a>(&'a self, id: &'a str) -> &'a str {
+        let agent = self.listed.as_ref().and_then(|it| it.get(id));
+        agent.map_or(id, |it| &it.host)
+    }
+
+    /// Returns whether the master has lost an agent, for now or for good.
+    pub(super) fn is_away(&self, id: &str) -> bool {
+        self.listed.as_ref().is_some_and(|it| !it.contains_key(id)) && !self.used.contains_key(id)
+    }
+
+    /// Returns whether an agent is known to be older than an extension.
+    pub(super) fn lacks(&self, id: &str, extension: Extension) -> bool {
+        let agent = self.listed.as_ref().and_then(|it| it.get(id));
+        agent.is_some_and(|it| it.address.is_some() && !extension.is_in(&it.release))
+    }
+
+    /// Returns whether the master has listed its agents, and all of them have returned to it.
+    pub(super) fn are_complete(&self) -> bool {
+        self.listed.is_some() && self.all().all(|it| it.1.address.is_some())
+    }
+
+    pub(super) fn keepers(&self) -> impl Iterator<Item = SocketAddr> {
+        self.keepers.keys().copied()
+    }
+
+    pub(super) fn note_launch(&mut self, offer: &Offer, now: Duration) {
+        self.used.insert(offer.agent_id.value.clone(), now);
+    }
+
+    /// Iterates over the agents that make offers, with what a role could use there now.
+    pub(super) fn free(&self, role: &Role) -> impl Iterator<Item = (&str, Quantities)> {
+        self.all()
+            .filter(|it| it.1.makes_offers)
+            .map(move |(id, agent)| {
+                let mut allocated = agent.allocated.clone();
+                allocated.unallocate();
+                let free = agent.total.clone() - &allocated;
+                (id.as_str(), free.allocatable_to(role).quantities())
+            })
+    }
+
+    /// Returns the IDs of the agents that would offer these needs if they were idle.
+    fn suitable(&self, role: &Role, needs: &Quantities) -> BTreeSet<String> {
+        let suits = |it: &Agent| {
+            it.makes_offers && it.total.allocatable_to(role).quantities().contains(needs)
+        };
+        self.all()
+            .filter(|it| suits(it.1))
+            .map(|it| it.0.clone())
+            .collect()
+    }
+
+    /// Returns what a role may still use of each resource that its quota limits.
+    pub(super) fn quota_left(&self, role: &Role) -> Vec<(String, f64)> {
+        let mut used = Quantities::new();
+        for (_, agent) in self.all() {
+            used += &agent
+                .allocated
+                .filter(|it| it.allocation() == Some(role))
+                .quantities();
+        }
+        let quotas = self.quotas.iter().filter(|it| it.role == role.as_str());
+        let limits = quotas.flat_map(|it| &it.limits);
+        limits
+            .map(|(name, limit)| (name.clone(), limit.value - used.get(name).to_f64()))
+            .collect()
+    }
+
+    fn set_list(&mut self, list: GetAgents, requested: Duration) {
+        let returning = list
+            .recovered_agents
+            .into_iter()
+            .map(|agent_info| get_agents::Agent {
+                agent_info,
+                ..get_agents::Agent::default()
+            });
+        let all = returning.chain(list.agents);
+        let listed: BTreeMap<_, _> = all.filter_map(|it| Agent::new(&it)).collect();
+        let mut former = std::mem::take(&mut self.keepers);
+        for (id, agent) in listed
+            .iter()
+            .filter(|it| Extension::KeptResults.is_in(&it.1.release))
+        {
+            let Some(address) = agent.address else {
+                continue;
+            };
+            let mut keeper = former.remove(&address).unwrap_or_default();
+            keeper
+                .batches
+                .take_if(|it| it.is_empty() && self.used.contains_key(id));
+            self.keepers.insert(address, keeper);
+        }
+        self.used.retain(|_, time| *time >= requested);
+        (self.listed, self.next_review) = (Some(listed), Some(requested));
+    }
+}
+
+impl Host {
+    fn needs_list(&self) -> bool {
+        let has_master = self.pools.values().any(|it| it.is_subscribed());
+        has_master && self.agents.requested.is_none()
+    }
+
+    /// Returns the time at which [`Self::visit_agents`] has something to do.
+    pub(super) fn next_visit(&self) -> Option<Duration> {
+        let times = [
+            self.needs_list().then_some(self.agents.next_list),
+            self.agents.next_review,
+            self.recovery.deadline(),
+        ];
+        times.into_iter().flatten().min()
+    }
+
+    /// Sends the requests to the master and to the agents that are due.
+    pub(super) fn visit_agents(&mut self, effects: &mut Vec<Effect>) {
+        if self.needs_list() && self.agents.next_list <= self.now {
+            self.agents.requested = Some(self.now);
+            effects.push(Effect::ListAgents);
+        }
+        if self
+            .agents
+            .next_review
+            .take_if(|it| *it <= self.now)
+            .is_some()
+        {
+            self.send_surveys(effects);
+            self.send_reviews(effects);
+        }
+        self.recovery.end_if_due(&self.agents, self.now);
+    }
+
+    pub(super) fn agents_listed(&mut self, list: Option<(GetAgents, Vec<QuotaConfig>)>) {
+        let (now, agents) = (self.now, &mut self.agents);
+        let requested = agents.requested.take().unwrap_or(now);
+        let interval = if self.recovery.is_active() {
+            RECOVERY_INTERVAL
+        } else {
+            LIST_INTERVAL
+        };
+        agents.next_list = now + interval + Duration::from_millis(agents.all().count() as u64);
+        let Some((list, quotas)) = list else {
+            // A scheduler that may not list the agents waits for none.
+            return self.tell_stuck_batches();
+        };
+        agents.set_list(list, requested);
+        agents.quotas = quotas;
+        for (key, pool) in &mut self.pools {
+            pool.choose_hold(&key.role, &self.batches, agents, now);
+        }
+        self.tell_stuck_batches();
+    }
+
+    /// Tells the batches whose launches fail which other agents they could wait for.
+    fn tell_stuck_batches(&mut self) {
+        for (key, pool) in &self.pools {
+            for id in &pool.stuck {
+                if let Some(batch) = self.batches.get_mut(id) {
+                    let needs = batch.header.needs.resources().quantities();
+                    batch
+                        .commands
+                        .set_suitable_agents(self.agents.suitable(&key.role, &needs));
+                    self.touched.insert(*id);
+                }
+            }
+        }
+    }
+
+    /// Sends a review to each agent that may have results, if its time has come.
+    fn send_reviews(&mut self, effects: &mut Vec<Effect>) {
+        let now = self.now;
+        let busy = (self.agents.keepers.iter_mut())
+            .filter(|it| it.1.batches.as_ref().is_none_or(|it| !it.is_empty()));
+        for (address, keeper) in busy.filter(|it| it.1.next_review <= now) {
+            let held = || keeper.batches.iter().flatten().copied();
+            let is_removed =
+                |id: &BatchId| !self.batches.contains_key(id) && !self.unreadable.contains(id);
+            let is_collected = |id: &BatchId| {
+                self.batches
+                    .get(id)
+                    .is_some_and(|it| it.header.is_collected)
+            };
+            let review = Review {
+                scheduler: self.config.name.clone(),
+                released: held().filter(is_removed).collect(),
+                collected: held().filter(is_collected).collect(),
+            };
+            keeper.next_review =
+                now + REVIEW_INTERVAL + Duration::from_millis(held().count() as u64);
+            effects.push(Effect::Review(*address, review));
+        }
+    }
+
+    pub(super) fn holdings_reported(&mut self, agent: SocketAddr, holdings: Holdings) {
+        let Some(keeper) = self.agents.keepers.get_mut(&agent) else {
+            return;
+        };
+        keeper.batches = Some(holdings.batches.keys().copied().collect());
+        for (id, removed) in holdings.batches.into_iter().filter(|it| !it.1.is_empty()) {
+            if self
+                .batches
+                .get_mut(&id)
+                .is_some_and(|it| it.lose_sandboxes(removed))
+            {
+                self.touched.insert(id);
+            }
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! Launches the commands of a pool on its offers, one at a time for the batch that is first in the queue.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound::{Excluded, Unbounded};
+use std::time::Duration;
+
+use actors::scheduler_driver::Room;
+use extensions::Extension;
+use messages::v1::{Offer, TaskInfo};
+use model::Quantities;
+
+use super::agents::Agents;
+use super::batch::Batch;
+use super::pool::{Pool, Rank};
+use super::room::Hold;
+use super::{Call, Effect, Host, PoolKey};
+use crate::Run;
+
+/// Maximum number and size of the tasks that one round of offers launches. The next round follows at once.
+const MAX_LAUNCHES: usize = 2_000;
+const MAX_LAUNCH_BYTES: usize = 16 << 20;
+
+/// Maximum number of batches that may pass a round for reasons of their own, such as failing agents.
+const MAX_PASSES: usize = 200;
+
+/// A round of offers, and the tasks that were placed on them.
+struct Round<'a> {
+    offers: &'a [Offer],
+    agents: &'a Agents,
+    rooms: Vec<Room>,
+    tasks: Vec<Vec<TaskInfo>>,
+    count: usize,
+    bytes: usize,
+    hold: Option<Hold>,
+    /// The resources of the pool's tasks, if the hold limits them.
+    used: Quantities,
+}
+
+/// The result of a batch's turn.
+#[derive(PartialEq)]
+enum Turn {
+    Launched,
+    /// No offer has room for its needs.
+    NoRoom,
+    /// It wants none of the offers that may have room.
+    Passed,
+}
+
+impl Host {
+    pub(super) fn use_offers(
+        &mut self,
+        key: &PoolKey,
+        offers: Vec<Offer>,
+        effects: &mut Vec<Effect>,
+    ) {
+        let mut call = |call| effects.push(Effect::Call(key.clone(), call));
+        let Some(pool) = self.pools.get_mut(key).filter(|it| it.is_subscribed()) else {
+            return;
+        };
+        if pool.queue.is_empty() || self.recovery.is_active() {
+            pool.is_suppressed = true;
+            call(Call::Suppress);
+            return call(Call::Decline(offers.into_iter().map(|it| it.id).collect()));
+        }
+        pool.drop_served_hold(&self.batches, self.now);
+        let is_limited = pool.hold.as_ref().is_some_and(Hold::limits_use);
+        let mut round = Round {
+            offers: &offers,
+            agents: &self.agents,
+            rooms: offers.iter().map(|it| Room::of(it, &key.role)).collect(),
+            tasks: vec![Vec::new(); offers.len()],
+            count: 0,
+            bytes: 0,
+            hold: pool.hold.clone(),
+            used: if is_limited {
+                pool.used(&self.batches)
+            } else {
+                Quantities::new()
+            },
+        };
+        // The next batch of each class. One that launches goes back into the queue, with a higher rank.
+        let mut heads: BTreeMap<Rank, String> = (pool.queue.iter())
+            .filter_map(|(class, ranks)| Some((*ranks.first()?, class.clone())))
+            .collect();
+        let (mut launched, mut passes) = (BTreeSet::new(), 0);
+        while !round.is_full()
+            && passes < MAX_PASSES
+            && let Some((rank, class)) = heads.pop_first()
+            && let Some(batch) = self.batches.get_mut(&rank.id)
+        {
+            match round.serve(batch, &self.config.name, self.now) {
+                Turn::Launched => {
+                    pool.file(batch, self.now);
+                    launched.insert(rank.id);
+                }
+                Turn::Passed => passes += 1,
+                Turn::NoRoom => continue,
+            }
+            heads.extend(pool.after(&class, rank).map(|next| (next, class)));
+        }
+        if round.is_full() {
+            pool.revive_by(self.now);
+        }
+        let (used, unused): (Vec<_>, Vec<_>) =
+            (offers.iter().zip(round.tasks)).partition(|it| !it.1.is_empty());
+        for (offer, tasks) in used {
+            self.agents.note_launch(offer, self.now);
+            call(Call::Launch(offer.id.clone(), tasks));
+            // After a crash between the write and the launch, the master says that the task doesn't exist. In the
+            // opposite order, it could run twice.
+            self.unstored.store_by(self.now);
+        }
+        if !unused.is_empty() {
+            call(Call::Decline(
+                unused.into_iter().map(|it| it.0.id.clone()).collect(),
+            ));
+        }
+        self.touched.extend(launched);
+    }
+}
+
+impl Pool {
+    fn after(&self, class: &str, rank: Rank) -> Option<Rank> {
+        self.queue
+            .get(class)?
+            .range((Excluded(rank), Unbounded))
+            .next()
+            .copied()
+    }
+}
+
+impl Round<'_> {
+    const fn is_full(&self) -> bool {
+        self.count >= MAX_LAUNCHES || self.bytes >= MAX_LAUNCH_BYTES
+    }
+
+    /// Places one command of a batch.
+    fn serve(&mut self, batch: &mut Batch, scheduler: &str, now: Duration) -> Turn {
+        let (needs, mut placed) = (batch.header.needs.clone(), None);
+        let hold = self.hold.as_ref().filter(|it| it.class != needs.text());
+        let (offers, rooms, used) = (self.offers, &mut self.rooms, &self.used);
+        let is_personal = batch.header.is_confined && batch.commands.settings().user.is_some();
+        let is_too_old = |offer: &Offer| {
+            is_personal
+                && self
+                    .agents
+                    .lacks(&offer.agent_id.value, Extension::PersonalUsers)
+        };
+        let is_open = |offer: &Offer| hold.is_none_or(|it| it.allows(offer, &needs, used));
+        let take = |run: &Run, index: usize| {
+            let room = rooms.get_mut(index).filter(|_| {
+                offers
+                    .get(index)
+                    .is_some_and(|it| is_open(it) && !is_too_old(it))
+            });
+            placed = room.and_then(|it| Some((run.clone(), index, it.take(needs.resources())?)));
+            placed.is_some()
+        };
+        batch
+            .commands
+            .place_some(&batch.tasks, offers, 1, now, take);
+        let Some((run, index, resources)) = placed else {
+            let mut open = offers.iter().zip(&self.rooms).filter(|it| is_open(it.0));
+            let has_room = open.any(|it| it.1.clone().take(needs.resources()).is_some());
+            return if has_room { Turn::Passed } else { Turn::NoRoom };
+        };
+        self.count += 1;
+        self.bytes += run.command.len() + batch.settings_bytes;
+        self.used += &needs.resources().quantities();
+        if let Some((offer, tasks)) = offers.get(index).zip(self.tasks.get_mut(index)) {
+            tasks.push(batch.launch(run, offer, resources, scheduler, now));
+        }
+        Turn::Launched
+    }
+}

@@ -1,0 +1,135 @@
+//! Serves the requests of clients.
+
+use std::collections::BTreeSet;
+
+use scheduler_core::access::Rights;
+
+use super::batch::{Batch, TaskName};
+use super::{Answer, BatchRequest, Host, Refusal, Reply, Request, last_part};
+use crate::Needs;
+use crate::api::{BatchId, Cancellation, Collected, State};
+
+impl Host {
+    pub(super) fn serve(&mut self, request: Request, rights: &Rights) -> Answer {
+        let (id, request) = match request {
+            Request::List(names) => return Ok(self.list(&names, rights)),
+            Request::Submit(submission) => {
+                let id = submission.id;
+                self.submit(*submission, rights)?;
+                return self.settled_status(id);
+            }
+            Request::Batch(id, request) => (id, request),
+        };
+        let visible = self
+            .batches
+            .get(&id)
+            .filter(|it| rights.may_view(&it.header.name));
+        let batch = visible.ok_or(Refusal::Unknown)?;
+        if request.is_change() && !rights.may_change(&batch.header.name) {
+            let name = &batch.header.name;
+            return Err(Refusal::Forbidden(format!(
+                "You may look at '{name}', but are not authorized to change it"
+            )));
+        }
+        match request {
+            BatchRequest::Status => {}
+            BatchRequest::Commands { from, limit, state } => {
+                return Ok(Reply::Commands(self.commands(batch, from, limit, state)));
+            }
+            BatchRequest::Results(after) => {
+                return Ok(Reply::Results(Box::new(self.results(batch, after))));
+            }
+            BatchRequest::Cancel(which) => self.cancel(id, which)?,
+            BatchRequest::Retry(needs) => self.retry(id, needs)?,
+            BatchRequest::Collected(report) => self.collected(id, &report)?,
+            BatchRequest::Remove => {
+                self.remove(id);
+                return Ok(Reply::Removed);
+            }
+        }
+        self.settled_status(id)
+    }
+
+    fn settled_status(&mut self, id: BatchId) -> Answer {
+        self.settle_batches();
+        let batch = self.batches.get(&id).ok_or(Refusal::Unknown)?;
+        Ok(Reply::Batch(Box::new(self.status(batch))))
+    }
+
+    fn list(&self, names: &[String], rights: &Rights) -> Reply {
+        let mut found: Vec<&Batch> = if names.is_empty() {
+            self.batches.values().collect()
+        } else {
+            let ids: BTreeSet<_> = names.iter().flat_map(|it| self.called(it)).collect();
+            ids.iter().filter_map(|it| self.batches.get(it)).collect()
+        };
+        found.retain(|it| rights.may_view(&it.header.name));
+        found.sort_by_key(|it| it.header.created);
+        Reply::Batches(found.into_iter().map(|it| self.status(it)).collect())
+    }
+
+    /// Iterates over the batches that have this ID, or this name with or without their groups.
+    fn called(&self, text: &str) -> impl Iterator<Item = BatchId> {
+        let namesakes = self.names.get(last_part(text)).into_iter().flatten();
+        let named = namesakes.filter(move |(name, _)| {
+            let groups = name.as_str().strip_suffix(text);
+            groups.is_some_and(|it| it.is_empty() || it.ends_with('/'))
+        });
+        named.map(|it| *it.1).chain(text.parse().ok())
+    }
+
+    fn cancel(&mut self, id: BatchId, which: Cancellation) -> Result<(), Refusal> {
+        let batch = self.edit(id).ok_or(Refusal::Unknown)?;
+        match which {
+            Cancellation::All => batch.cancel(true),
+            Cancellation::Waiting => batch.cancel(false),
+            Cancellation::One(number) if (1..=batch.commands.count()).contains(&number) => {
+                batch.cancel_command(number - 1)
+            }
+            Cancellation::One(number) => {
+                return Err(Refusal::Invalid(format!(
+                    "'{}' has no command {number}",
+                    batch.header.name
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    fn retry(&mut self, id: BatchId, needs: Option<Needs>) -> Result<(), Refusal> {
+        let batch = self.batches.get(&id).ok_or(Refusal::Unknown)?;
+        needs
+            .iter()
+            .try_for_each(|it| self.check_needs(&batch.pool, it))?;
+        if self.counts(batch).done == batch.commands.count() {
+            let name = &batch.header.name;
+            return Err(Refusal::Conflict(format!(
+                "All commands of '{name}' are done, so none runs again"
+            )));
+        }
+        let all = 0..batch.commands.count();
+        let lost = all
+            .filter(|it| self.state_of(batch, *it) == State::Lost)
+            .collect();
+        let now = self.now;
+        self.edit(id)
+            .ok_or(Refusal::Unknown)?
+            .retry(&lost, needs, now);
+        Ok(())
+    }
+
+    fn collected(&mut self, id: BatchId, report: &Collected) -> Result<(), Refusal> {
+        let batch = self.edit(id).ok_or(Refusal::Unknown)?;
+        batch.header.is_collected |= report.is_complete && batch.header.ended.is_some();
+        for task in report.missing.iter().filter_map(|it| TaskName::parse(it)) {
+            // A later task may have made the result again.
+            if let Some(index) = batch.commands.index(task.command)
+                && (batch.commands.jobs().get(index))
+                    .is_some_and(|it| task.batch == id && it.last_launch == task.launch)
+            {
+                batch.lose_result(index);
+            }
+        }
+        Ok(())
+    }
+}

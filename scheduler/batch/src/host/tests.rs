@@ -1,0 +1,522 @@
+//! Detached batches on a cluster that the test plays. The simulator has the faults, and the restores.
+
+use std::net::SocketAddr;
+
+use extensions::results::{Holdings, Review};
+use messages::v1::master::response::{GetAgents, get_agents};
+use messages::v1::task_status::Reason;
+use messages::v1::{self, Offer, TaskInfo, TaskState};
+use model::{Resources, Role};
+
+use super::*;
+use crate::api::{BatchStatus, Cancellation, Collected, DEFAULT_KEEP, State, Submission, Wait};
+use crate::definition::{CommandList, Settings, Variables};
+
+const AGENT: &str = "10.0.0.1:5051";
+
+struct Site {
+    host: Host,
+    now: Duration,
+    records: Records,
+    bytes_written: usize,
+    /// The effects that the test has not looked at.
+    effects: Vec<Effect>,
+}
+
+fn pool() -> PoolKey {
+    PoolKey {
+        role: Role::any(),
+        is_confined: false,
+    }
+}
+
+fn with_env<R>(now: Duration, act: impl FnOnce(&Env<'_>) -> R) -> R {
+    act(&Env::new(
+        now,
+        (Duration::from_secs(1 << 30) + now).into(),
+        &mut || 0,
+    ))
+}
+
+fn submission(id: u64, commands: usize, cpus: u32) -> Submission {
+    Submission {
+        id: BatchId(id),
+        name: format!("b{id}").parse().unwrap(),
+        role: "*".to_owned(),
+        settings: Settings {
+            needs: format!("cpus:{cpus}").try_into().unwrap(),
+            attempts: 1,
+            ..Settings::default()
+        },
+        env: Variables::default(),
+        commands: CommandList::Array {
+            template: "echo {}".to_owned(),
+            ranges: format!("1-{commands}"),
+        },
+        unreachable_timeout: Duration::from_secs(120),
+        keep: DEFAULT_KEEP,
+    }
+}
+
+fn cpus(count: usize) -> Vec<v1::Resource> {
+    Resources::parse(&format!("cpus:{count}"), &Role::any())
+        .unwrap()
+        .to_proto()
+}
+
+fn names(tasks: &[TaskInfo]) -> String {
+    tasks
+        .iter()
+        .map(|it| it.name.as_str())
+        .collect::<Vec<_>>()
+        .join(" ")
+}
+
+impl Site {
+    fn start(records: Records) -> Self {
+        let host = with_env(Duration::ZERO, |env| {
+            Host::new(Config::default(), &records, false, env)
+        });
+        Self {
+            host,
+            now: Duration::ZERO,
+            records,
+            bytes_written: 0,
+            effects: Vec::new(),
+        }
+    }
+
+    /// Starts with these numbers of commands, and of CPUs for each command.
+    fn with(batches: &[(usize, u32)]) -> Self {
+        let mut site = Self::start(Records::new());
+        for (id, (commands, cpus)) in (0..).zip(batches) {
+            site.ask(Request::Submit(Box::new(submission(id, *commands, *cpus))))
+                .unwrap();
+        }
+        site.subscribe();
+        site
+    }
+
+    fn subscribe(&mut self) {
+        self.input(Input::Tick);
+        self.input(Input::Framework(
+            pool(),
+            FrameworkEvent::Subscribed("f".into()),
+        ));
+    }
+
+    fn input(&mut self, input: Input) {
+        for input in [input, Input::Tick] {
+            with_env(self.now, |env| {
+                self.host.handle(input, env, &mut self.effects)
+            });
+        }
+        for write in self.host.take_writes(&mut self.effects) {
+            self.bytes_written += write.value.as_ref().map_or(0, Vec::len);
+            write.apply_to(&mut self.records);
+        }
+        assert_ne!(
+            self.host.next_tick(),
+            Some(Duration::ZERO),
+            "the actor would spin"
+        );
+    }
+
+    fn wait(&mut self, time: Duration) {
+        self.now += time;
+        self.input(Input::Tick);
+    }
+
+    fn take<T>(&mut self, pick: impl Fn(Effect) -> Option<T>) -> Vec<T> {
+        self.effects.drain(..).filter_map(pick).collect()
+    }
+
+    fn ask(&mut self, request: Request) -> Answer {
+        self.input(Input::Request(0, request, Box::default()));
+        let at = self
+            .effects
+            .iter()
+            .position(|it| matches!(it, Effect::Answer(..)));
+        let Effect::Answer(_, answer) = self.effects.remove(at.unwrap()) else {
+            unreachable!()
+        };
+        answer
+    }
+
+    fn change(&mut self, id: u64, request: BatchRequest) -> BatchStatus {
+        match self.ask(Request::Batch(BatchId(id), request)) {
+            Ok(Reply::Batch(status)) => *status,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn status(&mut self, id: u64) -> BatchStatus {
+        self.change(id, BatchRequest::Status)
+    }
+
+    /// Lists the agent `a`, with 4 CPUs of which some are used, or else no agent.
+    fn list(&mut self, used: Option<usize>) {
+        self.wait(Duration::from_secs(6));
+        let agent = |used| get_agents::Agent {
+            agent_info: v1::AgentInfo {
+                id: Some(v1::AgentId {
+                    value: "a".to_owned(),
+                }),
+                ..Default::default()
+            },
+            active: true,
+            version: model::release::RELEASE.to_owned(),
+            pid: Some(format!("slave(1)@{AGENT}")),
+            total_resources: cpus(4),
+            allocated_resources: cpus(used),
+            ..Default::default()
+        };
+        let agents = used.map(agent).into_iter().collect();
+        self.input(Input::Agents(Some((
+            GetAgents {
+                agents,
+                ..Default::default()
+            },
+            Vec::new(),
+        ))));
+    }
+
+    fn offer(&mut self, count: usize) -> Vec<TaskInfo> {
+        let agent_id = v1::AgentId {
+            value: "a".to_owned(),
+        };
+        let offer = Offer {
+            agent_id,
+            resources: cpus(count),
+            ..Offer::default()
+        };
+        self.input(Input::Framework(
+            pool(),
+            FrameworkEvent::Offers(vec![offer]),
+        ));
+        let launches = self.take(|it| match it {
+            Effect::Call(_, Call::Launch(_, tasks)) => Some(tasks),
+            _ => None,
+        });
+        launches.concat()
+    }
+
+    fn update(&mut self, tasks: &[TaskInfo], status: TaskStatus) {
+        for task in tasks {
+            let (task_id, agent_id) = (task.task_id.clone(), Some(task.agent_id.clone()));
+            let status = TaskStatus {
+                task_id,
+                agent_id,
+                uuid: Some(vec![0; 16].into()),
+                ..status.clone()
+            };
+            self.input(Input::Framework(
+                pool(),
+                FrameworkEvent::Update(Box::new(status)),
+            ));
+        }
+    }
+
+    fn end(&mut self, tasks: &[TaskInfo], state: TaskState) {
+        self.update(
+            tasks,
+            TaskStatus {
+                state: state.into(),
+                ..Default::default()
+            },
+        );
+    }
+
+    fn kills(&mut self) -> usize {
+        self.take(|it| matches!(it, Effect::Call(_, Call::Kill(..))).then_some(()))
+            .len()
+    }
+
+    /// Lets the agent say that it has the first batch, and return the next review.
+    fn review(&mut self, removed: &[TaskInfo]) -> Review {
+        let removed = removed
+            .iter()
+            .map(|it| it.task_id.value.as_str().into())
+            .collect();
+        let batches = BTreeMap::from([(BatchId(0), removed)]);
+        self.input(Input::Holdings(
+            AGENT.parse::<SocketAddr>().unwrap(),
+            Holdings { batches },
+        ));
+        self.list(Some(0));
+        self.take(|it| {
+            if let Effect::Review(_, review) = it {
+                Some(review)
+            } else {
+                None
+            }
+        })
+        .pop()
+        .unwrap()
+    }
+}
+
+#[test]
+fn batches_take_turns_and_the_others_wait_with_their_reason() {
+    let mut site = Site::with(&[(3, 1), (3, 1), (1, 1), (1, 1), (1, 1)]);
+    let first = site.offer(3);
+    assert_eq!(names(&first), "b0-1 b1-1 b2-1");
+    let waits = [3, 4].map(|id| site.status(id).wait.unwrap());
+    assert_eq!(
+        waits,
+        [false, true].map(|is_queued| Wait::Room {
+            is_queued,
+            claim: None
+        })
+    );
+    assert_eq!(names(&site.offer(5)), "b3-1 b4-1 b0-2 b1-2 b0-3");
+}
+
+#[test]
+fn an_end_is_acknowledged_only_once_the_next_leader_would_know_it() {
+    let mut site = Site::with(&[(40, 1)]);
+    let tasks = site.offer(36);
+    site.end(&tasks[..33], TaskState::TaskFinished);
+    site.end(&tasks[33..34], TaskState::TaskFailed);
+    let count = |site: &mut Site| {
+        site.take(|it| matches!(it, Effect::Call(_, Call::Acknowledge(_))).then_some(()))
+            .len()
+    };
+    assert_eq!(count(&mut site), 0);
+    site.wait(STORE_DELAY);
+    assert_eq!(count(&mut site), 34);
+
+    let mut next = Site::start(site.records.clone());
+    next.subscribe();
+    assert_eq!(next.status(0).wait, Some(Wait::Recovering));
+    assert!(next.offer(9).is_empty());
+    let commands = |site: &mut Site| {
+        let request = BatchRequest::Commands {
+            from: 1,
+            limit: 34,
+            state: None,
+        };
+        serde_json::to_string(&site.ask(Request::Batch(BatchId(0), request)).unwrap()).unwrap()
+    };
+    assert_eq!(commands(&mut next), commands(&mut site));
+    // An update whose acknowledgement was lost counts once.
+    next.end(&tasks[33..34], TaskState::TaskFailed);
+    next.wait(Duration::from_secs(10));
+    assert_eq!(names(&next.offer(9)), "b0-37 b0-38 b0-39 b0-40");
+    assert_eq!(
+        next.status(0).counts.to_string(),
+        "33 done, 6 running, 0 waiting, 1 failed"
+    );
+}
+
+#[test]
+fn a_result_is_lost_with_its_sandbox_or_its_agent_and_a_retry_makes_it_again() {
+    let mut site = Site::with(&[(3, 1)]);
+    let tasks = site.offer(3);
+    site.end(&tasks, TaskState::TaskFinished);
+    site.list(Some(0));
+    site.list(None);
+    assert_eq!(site.status(0).counts.lost, 3);
+    site.list(Some(0));
+    assert_eq!(site.status(0).state, State::Done);
+    assert!(
+        site.ask(Request::Batch(BatchId(0), BatchRequest::Retry(None)))
+            .is_err()
+    );
+
+    site.review(&tasks[..1]);
+    let missing = BTreeSet::from([tasks[2].task_id.value.clone()]);
+    site.change(
+        0,
+        BatchRequest::Collected(Collected {
+            is_complete: false,
+            missing,
+        }),
+    );
+    assert_eq!(Site::start(site.records.clone()).status(0).counts.lost, 2);
+    site.change(
+        0,
+        BatchRequest::Retry(Some("cpus:2".to_owned().try_into().unwrap())),
+    );
+    let again = [site.offer(3), site.offer(3)].concat();
+    assert_eq!(names(&again), "b0-1 b0-3");
+    site.end(&again, TaskState::TaskFinished);
+    assert_eq!(site.status(0).state, State::Done);
+}
+
+#[test]
+fn agents_keep_results_until_the_batch_expires_and_nothing_of_it_stays() {
+    let mut site = Site::with(&[(1, 1)]);
+    let tasks = site.offer(1);
+    site.end(&tasks, TaskState::TaskFinished);
+    site.list(Some(0));
+    assert_eq!(site.review(&[]), Review::default());
+    site.change(
+        0,
+        BatchRequest::Collected(Collected {
+            is_complete: true,
+            ..Collected::default()
+        }),
+    );
+    assert_eq!(site.review(&[]).collected.len(), 1);
+    site.wait(DEFAULT_KEEP);
+    assert_eq!(site.review(&[]).released.len(), 1);
+    site.wait(Duration::from_secs(60));
+    assert!(
+        site.records.is_empty() && site.host.pools.is_empty(),
+        "{:?}",
+        site.records.keys()
+    );
+}
+
+#[test]
+fn a_cancellation_costs_no_attempt_even_if_the_retry_overtakes_its_kills() {
+    let mut site = Site::with(&[(3, 1)]);
+    let tasks = site.offer(2);
+    assert_eq!(
+        site.change(0, BatchRequest::Cancel(Cancellation::Waiting))
+            .counts
+            .cancelled,
+        1
+    );
+    assert_eq!(site.kills(), 0);
+    site.change(0, BatchRequest::Cancel(Cancellation::All));
+    assert_eq!(site.kills(), 2);
+    site.change(0, BatchRequest::Retry(None));
+
+    let mut next = Site::start(site.records);
+    next.subscribe();
+    assert_eq!(next.kills(), 2);
+    next.end(&tasks, TaskState::TaskKilled);
+    assert_eq!(next.status(0).counts.waiting, 3);
+}
+
+#[test]
+fn only_the_tasks_of_a_removed_batch_are_killed_and_not_those_of_an_unknown_one() {
+    let mut site = Site::with(&[(1, 1), (1, 1)]);
+    let tasks = site.offer(2);
+    site.ask(Request::Batch(BatchId(0), BatchRequest::Remove))
+        .unwrap();
+    site.records.retain(|key, _| !key.starts_with("batch/"));
+    let mut next = Site::start(site.records);
+    next.subscribe();
+    next.end(&tasks[1..], TaskState::TaskRunning);
+    assert_eq!(next.kills(), 0);
+    next.end(&tasks[..1], TaskState::TaskRunning);
+    assert_eq!(next.kills(), 1);
+}
+
+#[test]
+fn a_full_disk_never_ends_a_batch() {
+    let mut site = Site::with(&[(1, 1)]);
+    let refusal = TaskStatus {
+        state: TaskState::TaskDropped.into(),
+        reason: Some(Reason::ContainerLaunchFailed.into()),
+        message: Some("No space left on device: the disk is full".to_owned()),
+        ..Default::default()
+    };
+    for _ in 0..30 {
+        let tasks = site.offer(1);
+        assert_eq!(tasks.len(), 1);
+        site.update(&tasks, refusal.clone());
+        assert!(site.offer(1).is_empty());
+        site.list(Some(0));
+    }
+    assert_eq!(site.status(0).wait, Some(Wait::AgentsFail));
+}
+
+#[test]
+fn small_commands_leave_room_for_a_large_one_unless_that_can_never_fit() {
+    for (large, expected) in [(3, "b1-1"), (5, "b0-5 b0-6 b0-7")] {
+        let mut site = Site::with(&[(100, 1)]);
+        let small = site.offer(4);
+        site.ask(Request::Submit(Box::new(submission(1, 1, large))))
+            .unwrap();
+        site.list(Some(4));
+        let mut launched = Vec::new();
+        for ended in 1..=3 {
+            site.end(&small[ended - 1..ended], TaskState::TaskFinished);
+            launched.extend(site.offer(ended - launched.len()));
+        }
+        assert_eq!(names(&launched), expected);
+    }
+}
+
+#[test]
+fn a_wrong_batch_is_refused_and_a_repeated_one_is_stored_once() {
+    let mut site = Site::with(&[(1, 1)]);
+    let mut submit = |edit: fn(&mut Submission)| {
+        let mut submission = submission(1, 1, 1);
+        edit(&mut submission);
+        site.ask(Request::Submit(Box::new(submission)))
+            .err()
+            .map(|it| it.to_string())
+    };
+    type Edit = fn(&mut Submission);
+    let cases: [(Edit, &str); 6] = [
+        (|it| it.name = "b0".parse().unwrap(), "exists already"),
+        (
+            |it| it.commands = submission(1, 500_001, 1).commands,
+            "split it",
+        ),
+        (
+            |it| it.commands = CommandList::Lines(String::new()),
+            "nothing to run",
+        ),
+        (
+            |it| it.settings.needs = "cpus:0".to_owned().try_into().unwrap(),
+            "some resources",
+        ),
+        (|it| it.keep = Duration::MAX, "--keep"),
+        (
+            |it| {
+                it.commands = CommandList::Array {
+                    template: "{}".repeat(100_000),
+                    ranges: "1-400000".to_owned(),
+                }
+            },
+            "into a script",
+        ),
+    ];
+    for (edit, reason) in cases {
+        assert!(
+            submit(edit).is_some_and(|it| it.contains(reason)),
+            "{reason}"
+        );
+    }
+    assert_eq!([submit(|_| ()), submit(|_| ())], [None, None]);
+    assert_eq!(site.host.usage().0.batches, 2);
+}
+
+#[test]
+fn a_damaged_batch_leaves_the_others_running_and_keeps_its_results() {
+    let mut records = Site::with(&[(1, 1), (1, 1)]).records;
+    records.insert(format!("batch/{}/definition", BatchId(0)), b"{".to_vec());
+    let mut site = Site::start(records);
+    site.subscribe();
+    site.list(Some(0));
+    assert!(site.review(&[]).released.is_empty());
+    assert_eq!(names(&site.offer(2)), "b1-1");
+}
+
+#[test]
+fn ten_times_the_commands_or_batches_cause_ten_times_the_work() {
+    let work = |batches: usize, commands: usize| {
+        let visits = crate::Tasks::visits();
+        let mut site = Site::with(&vec![(commands, 1); batches]);
+        while let tasks @ [_, ..] = &site.offer(4)[..] {
+            site.end(tasks, TaskState::TaskFinished);
+        }
+        assert_eq!(site.status(batches as u64 - 1).state, State::Done);
+        [crate::Tasks::visits() - visits, site.bytes_written]
+    };
+    for (small, large) in [
+        (work(1, 320), work(1, 3_200)),
+        (work(1_000, 1), work(10_000, 1)),
+    ] {
+        assert!(
+            large[0] <= small[0] * 11 && large[1] <= small[1] * 11,
+            "{small:?} {large:?}"
+        );
+    }
+}
