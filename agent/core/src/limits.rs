@@ -90,7 +90,7 @@ pub const MAX_SCHEDULED_PATHS: usize = 1_000_000;
 pub const MAX_KEPT_SANDBOXES: usize = 200_000;
 
 /// Maximum number of detached batches whose results are kept. The tasks of further ones are refused.
-pub const MAX_KEPT_BATCHES: usize = 50_000;
+pub const MAX_KEPT_BATCHES: usize = 200_000;
 
 /// Maximum length of a scheduler's name in the mark of a task.
 pub const MAX_SCHEDULER_NAME_BYTES: usize = 255;

@@ -5,7 +5,6 @@ use std::fs::File;
 use std::io::{self, Read as _, Write as _};
 use std::path::Path;
 
-use client::settings;
 use daemon::flags::Flags;
 use http::Method;
 use model::teams;
@@ -68,11 +67,7 @@ pub(crate) async fn submit(
         read_list(flags, &mut settings, None, None)?
     };
     let name = whole_name(flags, team, settings.script.as_ref())?;
-    if settings::selected().is_none() {
-        settings.user = Some(common.settings.scheduler.framework_info.user.clone());
-    } else if team.is_none() {
-        settings.user = flags.get("user")?;
-    }
+    settings.user = flags.get("user")?;
     if let Some(warning) = (scheduler
         .cluster
         .warn_if_too_large(settings.needs.resources()))
@@ -87,6 +82,7 @@ pub(crate) async fn submit(
         id: BatchId(rand::random()),
         name,
         role: common.settings.role.to_string(),
+        local_user: Some(common.settings.scheduler.framework_info.user.clone()),
         env: std::mem::take(&mut settings.env),
         settings,
         commands,

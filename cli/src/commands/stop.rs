@@ -40,7 +40,7 @@ struct HasEnded(String);
 pub(crate) struct Kill {
     #[command(flatten)]
     task: TaskArguments,
-    /// Further ones.
+    /// More tasks or batches to kill.
     #[arg(value_name = "MORE")]
     more: Vec<String>,
     /// Cancels only the waiting commands of a detached batch. Running ones go on.

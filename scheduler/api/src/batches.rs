@@ -21,7 +21,7 @@ use crate::submission::LeaderMailbox;
 use crate::{Route, with_call};
 
 /// The name of the actor that takes a [`BatchCall`].
-pub const BATCHES: &str = "batches";
+pub const BATCHES: &str = "batch-host";
 
 const PATH: &str = "v1/batches";
 

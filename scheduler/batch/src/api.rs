@@ -62,6 +62,9 @@ pub struct Submission {
     pub role: String,
     /// The settings of its commands.
     pub settings: Settings,
+    /// The client's own Unix user. The commands run as that one if the settings name none, and the scheduler has no rules.
+    #[serde(default)]
+    pub local_user: Option<String>,
     /// Their variables.
     #[serde(default)]
     pub env: Variables,
@@ -80,7 +83,7 @@ pub enum Cancellation {
     All,
     /// Those that wait. Running ones go on.
     Waiting,
-    /// The one with this number, which then has failed.
+    /// The waiting one with this number, which then has failed.
     One(usize),
 }
 

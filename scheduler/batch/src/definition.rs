@@ -9,7 +9,7 @@ use model::uploads::Upload;
 use serde::{Deserialize, Serialize};
 
 use crate::Needs;
-use crate::template::Template;
+use crate::template::{PLACEHOLDER, Template};
 
 /// Maximum number of commands of `--array`.
 const MAX_NUMBERS: usize = 1_000_000;
@@ -105,6 +105,8 @@ pub struct Size {
     pub commands: usize,
     /// The length of all their texts and inputs, or a little more.
     pub bytes: usize,
+    /// The length of the longest input, or else of the longest command.
+    pub longest_bytes: usize,
 }
 
 /// A part of `--array`.
@@ -143,25 +145,40 @@ impl CommandList {
     ///
     /// If the ranges of an array are invalid.
     pub fn size(&self) -> Result<Size, String> {
-        let (commands, input_bytes) = match self {
-            Self::One(command) => (1, command.len()),
-            Self::Lines(lines) => (split(lines).count(), lines.len()),
+        let (commands, text, input_bytes) = match self {
+            Self::One(command) => (1, command, 0),
+            Self::Lines(lines) => (split(lines).count(), lines, 0),
             // A quote in an input takes four bytes in the command.
             Self::EachLine { lines, .. } => (
                 split(lines).count(),
+                lines,
                 lines.len() + 3 * lines.matches('\'').count(),
             ),
-            Self::Array { ranges, .. } => {
-                let ranges = parse_ranges(ranges)?;
+            Self::Array { ranges: text, .. } => {
+                let ranges = parse_ranges(text)?;
                 let digits = ranges.iter().map(|it| it.count() * it.digits()).sum();
-                (ranges.iter().map(Range::count).sum(), digits)
+                (ranges.iter().map(Range::count).sum(), text, digits)
             }
         };
         let template = self.template().unwrap_or_default();
-        let copies = 1 + template.matches("{}").count();
-        let bytes = (commands.saturating_mul(template.len()))
-            .saturating_add(input_bytes.saturating_mul(copies));
-        Ok(Size { commands, bytes })
+        let copies = 1 + template.matches(PLACEHOLDER).count();
+        // A control character takes six bytes in JSON.
+        let stored = text.len() + 5 * text.bytes().filter(|it| *it < b' ' && *it != b'\n').count();
+        let filled = input_bytes.saturating_mul(copies);
+        Ok(Size {
+            commands,
+            bytes: commands
+                .saturating_mul(template.len())
+                .saturating_add(filled)
+                .saturating_add(stored),
+            longest_bytes: match self {
+                Self::One(command) => command.len(),
+                Self::Lines(lines) | Self::EachLine { lines, .. } => {
+                    split(lines).map(str::len).max().unwrap_or(0)
+                }
+                Self::Array { .. } => MAX_DIGITS,
+            },
+        })
     }
 
     /// Returns each command as a user would type it, with its input.

@@ -11,6 +11,7 @@ use super::batch::{Batch, Definition, Header, settings_bytes};
 use super::{Host, PoolKey, Refusal, Usage, last_part, records};
 use crate::Needs;
 use crate::api::{MAX_COMMANDS, MAX_KEEP, MAX_NAME_BYTES, Submission};
+use crate::template::PLACEHOLDER;
 
 /// The most that the batches of one role may have together, until they are removed or expire.
 const MAX_POOL_USAGE: Usage = Usage {
@@ -31,6 +32,9 @@ const MAX_POOLS: usize = 1_000;
 
 /// Maximum size of a batch's settings, script and variables together.
 const MAX_SETTINGS_BYTES: usize = 1 << 20;
+
+/// Maximum length of a command, a template or an input. It is that of an argument in Linux.
+const MAX_COMMAND_BYTES: usize = 128 << 10;
 
 /// Maximum length of the text of a command's resources.
 const MAX_NEEDS_BYTES: usize = 200;
@@ -153,6 +157,7 @@ fn authorize(submission: &mut Submission, rights: &Rights) -> Result<PoolKey, Re
         name,
         role,
         settings,
+        local_user,
         ..
     } = submission;
     let role =
@@ -161,6 +166,7 @@ fn authorize(submission: &mut Submission, rights: &Rights) -> Result<PoolKey, Re
         |refusal: scheduler_core::request::Refusal| Refusal::Forbidden(refusal.to_string());
     rights.upload(Some(name.top_group())).map_err(forbidden)?;
     if !has_scheduler_rules(&rights.acls) {
+        settings.user = settings.user.take().or(local_user.take());
         return Ok(PoolKey {
             role,
             is_confined: false,
@@ -175,18 +181,22 @@ fn authorize(submission: &mut Submission, rights: &Rights) -> Result<PoolKey, Re
     }
     let usual_user = team.map_or_else(|| teams::DEFAULT_USER.to_owned(), teams::user);
     settings.user.take_if(|it| *it == usual_user);
+    check_user(settings.user.as_deref(), rights)?;
+    Ok(PoolKey {
+        role,
+        is_confined: true,
+    })
+}
+
+/// Checks that a client may start commands as a person's Unix user.
+pub(super) fn check_user(user: Option<&str>, rights: &Rights) -> Result<(), Refusal> {
     let principal = rights.principal.as_deref().unwrap_or_default();
-    match &settings.user {
-        Some(user) if !hosted::may_run_as(&rights.acls, principal, user) => {
-            Err(Refusal::Forbidden(format!(
-                "Your commands run as {usual_user}, and not as '{user:.100}'. {}",
-                hosted::run_as_advice(principal, user)
-            )))
-        }
-        _ => Ok(PoolKey {
-            role,
-            is_confined: true,
-        }),
+    match user.filter(|it| !hosted::may_run_as(&rights.acls, principal, it)) {
+        Some(user) => Err(Refusal::Forbidden(format!(
+            "Your commands run as your team's user, and not as '{user:.100}'. {}",
+            hosted::run_as_advice(principal, user)
+        ))),
+        None => Ok(()),
     }
 }
 
@@ -204,6 +214,16 @@ fn check_form(submission: &Submission) -> Result<Usage, String> {
     let counts = [settings.at_most, settings.max_failures];
     let is_foreign =
         (settings.upload.as_ref()).is_some_and(|it| it.group() != Some(name.top_group()));
+    let texts = settings
+        .arguments
+        .iter()
+        .flatten()
+        .map(String::as_str)
+        .chain(commands.template());
+    let placeholders: usize = texts.map(|it| it.matches(PLACEHOLDER).count()).sum();
+    let longest = size
+        .longest_bytes
+        .max(commands.template().map_or(0, str::len));
     let faults = [
         (
             !name.is_plain() || last_part(name.as_str()).len() > MAX_NAME_BYTES,
@@ -227,6 +247,14 @@ fn check_form(submission: &Submission) -> Result<Usage, String> {
             format!(
                 "The commands would have more than {} MB: put the long part into a script",
                 MAX_POOL_USAGE.bytes >> 20
+            ),
+        ),
+        (
+            longest > MAX_COMMAND_BYTES
+                || placeholders.saturating_mul(size.longest_bytes) > MAX_SETTINGS_BYTES,
+            format!(
+                "Linux runs no command of more than {} kB: put the long part into a file",
+                MAX_COMMAND_BYTES >> 10
             ),
         ),
         (

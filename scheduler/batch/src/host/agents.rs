@@ -15,7 +15,7 @@ use model::{Quantities, Resources, Role};
 use runtime_core::Pid;
 
 use super::{Effect, Host};
-use crate::api::BatchId;
+use crate::api::{BatchId, DEFAULT_KEEP};
 
 /// Interval at which the master is asked for its agents. Each agent adds a millisecond.
 const LIST_INTERVAL: Duration = Duration::from_secs(5);
@@ -25,6 +25,9 @@ const RECOVERY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Interval at which an agent with results gets a review. Each of its batches adds a millisecond.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The same for an agent that has none, and gets no task.
+const IDLE_REVIEW_INTERVAL: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Default)]
 pub(super) struct Agents {
@@ -37,7 +40,9 @@ pub(super) struct Agents {
     requested: Option<Duration>,
     next_list: Duration,
     /// The agents that can keep results, by their addresses.
-    keepers: BTreeMap<SocketAddr, Keeper>,
+    holdings: BTreeMap<SocketAddr, Holding>,
+    /// The time from which agents are told to give up the results of unknown batches.
+    releases_from: Duration,
     next_review: Option<Duration>,
 }
 
@@ -52,10 +57,11 @@ struct Agent {
     allocated: Resources,
 }
 
+/// The results that an agent keeps.
 #[derive(Debug, Default)]
-struct Keeper {
-    /// The batches of its latest answer. `None` if it may have others.
-    batches: Option<Vec<BatchId>>,
+struct Holding {
+    /// The batches of its latest answer.
+    batches: Vec<BatchId>,
     next_review: Duration,
 }
 
@@ -74,6 +80,14 @@ impl Agent {
 }
 
 impl Agents {
+    /// Creates an empty list. After a restore, a later backup may still follow, which knows more batches.
+    pub(super) fn new(is_restored: bool, now: Duration) -> Self {
+        Self {
+            releases_from: if is_restored { now + DEFAULT_KEEP } else { now },
+            ..Self::default()
+        }
+    }
+
     fn all(&self) -> impl Iterator<Item = (&String, &Agent)> {
         self.listed.iter().flatten()
     }
@@ -100,8 +114,9 @@ impl Agents {
         self.listed.is_some() && self.all().all(|it| it.1.address.is_some())
     }
 
-    pub(super) fn keepers(&self) -> impl Iterator<Item = SocketAddr> {
-        self.keepers.keys().copied()
+    /// Iterates over the addresses of the agents that can keep results.
+    pub(super) fn with_results(&self) -> impl Iterator<Item = SocketAddr> {
+        self.holdings.keys().copied()
     }
 
     pub(super) fn note_launch(&mut self, offer: &Offer, now: Duration) {
@@ -157,7 +172,7 @@ impl Agents {
             });
         let all = returning.chain(list.agents);
         let listed: BTreeMap<_, _> = all.filter_map(|it| Agent::new(&it)).collect();
-        let mut former = std::mem::take(&mut self.keepers);
+        let mut former = std::mem::take(&mut self.holdings);
         for (id, agent) in listed
             .iter()
             .filter(|it| Extension::KeptResults.is_in(&it.1.release))
@@ -165,11 +180,11 @@ impl Agents {
             let Some(address) = agent.address else {
                 continue;
             };
-            let mut keeper = former.remove(&address).unwrap_or_default();
-            keeper
-                .batches
-                .take_if(|it| it.is_empty() && self.used.contains_key(id));
-            self.keepers.insert(address, keeper);
+            let mut holding = former.remove(&address).unwrap_or_default();
+            if holding.batches.is_empty() && self.used.contains_key(id) {
+                holding.next_review = requested;
+            }
+            self.holdings.insert(address, holding);
         }
         self.used.retain(|_, time| *time >= requested);
         (self.listed, self.next_review) = (Some(listed), Some(requested));
@@ -220,7 +235,7 @@ impl Host {
         };
         agents.next_list = now + interval + Duration::from_millis(agents.all().count() as u64);
         let Some((list, quotas)) = list else {
-            // A scheduler that may not list the agents waits for none.
+            // Without a list, a batch waits for no other agent, and only its timeout ends the recovery.
             return self.tell_stuck_batches();
         };
         agents.set_list(list, requested);
@@ -246,36 +261,50 @@ impl Host {
         }
     }
 
-    /// Sends a review to each agent that may have results, if its time has come.
+    /// Sends a review to each agent whose time has come.
     fn send_reviews(&mut self, effects: &mut Vec<Effect>) {
-        let now = self.now;
-        let busy = (self.agents.keepers.iter_mut())
-            .filter(|it| it.1.batches.as_ref().is_none_or(|it| !it.is_empty()));
-        for (address, keeper) in busy.filter(|it| it.1.next_review <= now) {
-            let held = || keeper.batches.iter().flatten().copied();
-            let is_removed =
-                |id: &BatchId| !self.batches.contains_key(id) && !self.unreadable.contains(id);
-            let is_collected = |id: &BatchId| {
-                self.batches
-                    .get(id)
-                    .is_some_and(|it| it.header.is_collected)
-            };
+        let (now, releases) = (self.now, self.agents.releases_from <= self.now);
+        let is_removed =
+            |id: &BatchId| !self.batches.contains_key(id) && !self.unreadable.contains(id);
+        let is_collected = |id: &BatchId| {
+            self.batches
+                .get(id)
+                .is_some_and(|it| it.header.is_collected)
+        };
+        for (address, holding) in self
+            .agents
+            .holdings
+            .iter_mut()
+            .filter(|it| it.1.next_review <= now)
+        {
+            let held = || holding.batches.iter().copied();
             let review = Review {
                 scheduler: self.config.name.clone(),
-                released: held().filter(is_removed).collect(),
-                collected: held().filter(is_collected).collect(),
+                released: held().filter(|it| releases && is_removed(it)).collect(),
+                collected: held()
+                    .filter(|it| is_collected(it) || is_removed(it))
+                    .collect(),
             };
-            keeper.next_review =
+            holding.next_review =
                 now + REVIEW_INTERVAL + Duration::from_millis(held().count() as u64);
             effects.push(Effect::Review(*address, review));
         }
     }
 
-    pub(super) fn holdings_reported(&mut self, agent: SocketAddr, holdings: Holdings) {
-        let Some(keeper) = self.agents.keepers.get_mut(&agent) else {
+    pub(super) fn holdings_reported(
+        &mut self,
+        agent: SocketAddr,
+        holdings: Holdings,
+        effects: &mut Vec<Effect>,
+    ) {
+        let Some(holding) = self.agents.holdings.get_mut(&agent) else {
             return;
         };
-        keeper.batches = Some(holdings.batches.keys().copied().collect());
+        holding.batches = holdings.batches.keys().copied().collect();
+        if holding.batches.is_empty() {
+            holding.next_review = self.now + IDLE_REVIEW_INTERVAL;
+        }
+        self.begin_survey(agent, holdings.batches.keys(), effects);
         for (id, removed) in holdings.batches.into_iter().filter(|it| !it.1.is_empty()) {
             if self
                 .batches

@@ -11,16 +11,13 @@ use scheduler_core::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use tracing::{info, warn};
 
-use super::pool::Place;
+use super::pool::QueueEntry;
 use super::records::RANGE_COMMANDS;
 use super::{PoolKey, Usage};
 use crate::api::{BatchId, Stop};
 use crate::commands::{Commands, Job};
 use crate::definition::{CommandList, Settings, Variables};
 use crate::{Circumstances, Ended, Needs, Run, Task, Tasks};
-
-/// The reason of a command that a user has cancelled by itself.
-const CANCELLED: &str = "Cancelled by a user";
 
 /// The facts of a batch as a whole.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -68,7 +65,7 @@ pub(super) struct Batch {
     pub(super) to_kill: Vec<(TaskId, AgentId)>,
     pub(super) results: Results,
     /// Its place in the queue of its pool, while commands may start.
-    pub(super) place: Option<Place>,
+    pub(super) queued: Option<QueueEntry>,
     /// Its entry in the host's `wakes`.
     pub(super) wake: Option<Duration>,
     pub(super) stored_header: Option<Header>,
@@ -155,14 +152,14 @@ impl Batch {
             cancelled: BTreeSet::new(),
             to_kill: Vec::new(),
             results: Results::default(),
-            place: None,
+            queued: None,
             wake: None,
             stored_header: None,
             unstored_ranges: BTreeSet::new(),
         })
     }
 
-    /// Makes sure that no launch has the number of one that a lost state has made. None makes a launch per microsecond.
+    /// Advances the number of launches to the batch's age in microseconds, so that a restored state reuses no task's ID.
     pub(super) fn skip_lost_launches(&mut self, now: Duration) {
         let age = Timestamp::from(now).since(self.header.created);
         self.tasks
@@ -256,12 +253,17 @@ impl Batch {
         task
     }
 
-    /// Takes a task that a lost state has launched, unless a later one has its command. Returns whether it does.
+    /// Takes a task that a lost state has launched or that was given up, unless a later one has its command. Returns whether it does.
     pub(super) fn adopt(&mut self, task: Task, has_finished: bool) -> bool {
         let Some(index) = self.commands.index(&task.name) else {
             return false;
         };
-        let is_open = |job: &Job| !job.has_finished() && job.last_launch < task.number;
+        // A task that was given up may have finished all the same. A retry clears the repeats, and so excludes it.
+        let is_news = |job: &Job| {
+            job.last_launch < task.number
+                || (has_finished && job.last_launch == task.number && job.repeats > 0)
+        };
+        let is_open = |job: &Job| !job.has_finished() && is_news(job);
         let rival = self.task_of(index);
         let is_outdated =
             !has_finished && rival.as_ref().is_some_and(|it| it.1.number > task.number);
@@ -358,13 +360,6 @@ impl Batch {
             self.cancelled.insert(index);
             self.note_change(index);
             self.kill(index);
-        }
-    }
-
-    /// Fails one command that has no result. The end of a running one uses up an attempt, as after any kill.
-    pub(super) fn cancel_command(&mut self, index: usize) {
-        if !self.kill(index) {
-            self.commands.fail(index, CANCELLED);
         }
     }
 

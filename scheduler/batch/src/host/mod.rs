@@ -9,13 +9,14 @@
 //! | `batch.rs`, `records.rs` | one batch, and its stored form |
 //! | `pool.rs` | the framework of a role, and its queue |
 //! | `offers.rs`, `room.rs` | launches, and room for a batch whose commands are larger than the others' |
-//! | `updates.rs` | the ends of tasks, and tasks that the state doesn't know |
+//! | `updates.rs`, `deferred.rs` | the ends of tasks, and tasks that the state doesn't know |
 //! | `agents.rs` | the list of agents, and the results that they keep |
 //! | `recovery.rs` | a new leader's survey of what has run |
 
 mod admission;
 mod agents;
 mod batch;
+mod deferred;
 mod interface;
 mod offers;
 mod pool;
@@ -40,6 +41,7 @@ use tracing::info;
 
 use self::agents::Agents;
 use self::batch::Batch;
+use self::deferred::DeferredEnds;
 pub use self::interface::*;
 use self::pool::Pool;
 use self::recovery::Recovery;
@@ -50,6 +52,9 @@ const STORE_DELAY: Duration = Duration::from_millis(25);
 
 /// Time for which the tasks of a removed batch are killed if they turn up.
 const TOMBSTONE_LIFETIME: Duration = Duration::from_secs(30 * 24 * 3600);
+
+/// Maximum number of such batches. The oldest are forgotten.
+const MAX_TOMBSTONES: usize = 5_000;
 
 /// All detached batches of a scheduler.
 #[derive(Debug)]
@@ -75,8 +80,7 @@ pub struct Host {
     touched: BTreeSet<BatchId>,
     /// The times at which batches must be settled without a change.
     wakes: BTreeSet<(Duration, BatchId)>,
-    /// The updates that wait for better ones, by their times.
-    deferred: BTreeMap<(Duration, String), (PoolKey, TaskStatus)>,
+    deferred: DeferredEnds,
     unstored: Unstored,
     has_new_uploads: bool,
 }
@@ -85,7 +89,7 @@ pub struct Host {
 #[derive(Debug, Default)]
 struct Unstored {
     writes: Vec<Write>,
-    /// The batches that have further ones.
+    /// The batches whose headers or ranges must be written again.
     batches: BTreeSet<BatchId>,
     /// The terminal updates that are acknowledged once these are stored.
     updates: Vec<(PoolKey, TaskStatus)>,
@@ -116,11 +120,11 @@ impl Host {
             pools: (stored.frameworks.into_iter())
                 .map(|(key, id)| (key, Pool::new(Some(id), now)))
                 .collect(),
-            agents: Agents::default(),
+            agents: Agents::new(is_restored, now),
             recovery: Recovery::new(&stored.batches, is_restored),
             touched: BTreeSet::new(),
             wakes: BTreeSet::new(),
-            deferred: BTreeMap::new(),
+            deferred: DeferredEnds::default(),
             unstored: Unstored::default(),
             has_new_uploads: true,
         };
@@ -151,7 +155,7 @@ impl Host {
             }
             Input::Framework(key, event) => self.connection_changed(&key, event, effects),
             Input::Agents(list) => self.agents_listed(list),
-            Input::Holdings(agent, holdings) => self.holdings_reported(agent, holdings),
+            Input::Holdings(agent, holdings) => self.holdings_reported(agent, holdings, effects),
             Input::Found(agent, found) => self.tasks_found(agent, found, effects),
             Input::Tick => self.tick(effects),
         }
@@ -159,10 +163,9 @@ impl Host {
 
     /// Returns the time until an [`Input::Tick`] is needed without any other input.
     pub fn next_tick(&self) -> Option<Duration> {
-        let deferred = self.deferred.keys().next().map(|it| it.0);
         let times = [
             self.wakes.first().map(|it| it.0),
-            deferred.filter(|_| !self.recovery.is_active()),
+            self.deferred.next().filter(|_| !self.recovery.is_active()),
             self.unstored.due,
             self.next_visit(),
             (!self.touched.is_empty()).then_some(self.now),
@@ -249,7 +252,7 @@ impl Host {
             return self.remove(id);
         }
         if let Some(pool) = self.pools.get_mut(&batch.pool) {
-            pool.file(batch, now);
+            pool.sync_batch(batch, now);
         }
         if let Some(time) = batch.wake {
             self.wakes.remove(&(time, id));
@@ -305,7 +308,15 @@ impl Host {
 
     fn add_tombstone(&mut self, id: BatchId) {
         let (now, writes) = (self.now, &mut self.unstored.writes);
-        let expired = (self.tombstones).extract_if(.., |_, time| *time + TOMBSTONE_LIFETIME < now);
+        let oldest = self
+            .tombstones
+            .values()
+            .min()
+            .copied()
+            .filter(|_| self.tombstones.len() >= MAX_TOMBSTONES);
+        let expired = (self.tombstones).extract_if(.., |_, time| {
+            *time + TOMBSTONE_LIFETIME < now || Some(*time) == oldest
+        });
         writes.extend(expired.map(|(id, _)| records::tombstone(id, None)));
         writes.push(records::tombstone(id, Some(now)));
         self.tombstones.insert(id, now);

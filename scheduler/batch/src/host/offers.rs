@@ -14,14 +14,11 @@ use super::batch::Batch;
 use super::pool::{Pool, Rank};
 use super::room::Hold;
 use super::{Call, Effect, Host, PoolKey};
-use crate::Run;
+use crate::{Needs, Run};
 
 /// Maximum number and size of the tasks that one round of offers launches. The next round follows at once.
 const MAX_LAUNCHES: usize = 2_000;
 const MAX_LAUNCH_BYTES: usize = 16 << 20;
-
-/// Maximum number of batches that may pass a round for reasons of their own, such as failing agents.
-const MAX_PASSES: usize = 200;
 
 /// A round of offers, and the tasks that were placed on them.
 struct Round<'a> {
@@ -79,21 +76,25 @@ impl Host {
             },
         };
         // The next batch of each class. One that launches goes back into the queue, with a higher rank.
-        let mut heads: BTreeMap<Rank, String> = (pool.queue.iter())
-            .filter_map(|(class, ranks)| Some((*ranks.first()?, class.clone())))
-            .collect();
-        let (mut launched, mut passes) = (BTreeSet::new(), 0);
+        let head = |(class, ranks): (&String, &BTreeSet<Rank>)| {
+            let rank = *ranks.first()?;
+            let batch = self.batches.get(&rank.id)?;
+            round
+                .may_fit(&batch.header.needs)
+                .then(|| (rank, class.clone()))
+        };
+        let mut heads: BTreeMap<_, _> = pool.queue.iter().filter_map(head).collect();
+        let mut launched = BTreeSet::new();
         while !round.is_full()
-            && passes < MAX_PASSES
             && let Some((rank, class)) = heads.pop_first()
             && let Some(batch) = self.batches.get_mut(&rank.id)
         {
             match round.serve(batch, &self.config.name, self.now) {
                 Turn::Launched => {
-                    pool.file(batch, self.now);
+                    pool.sync_batch(batch, self.now);
                     launched.insert(rank.id);
                 }
-                Turn::Passed => passes += 1,
+                Turn::Passed => {}
                 Turn::NoRoom => continue,
             }
             heads.extend(pool.after(&class, rank).map(|next| (next, class)));
@@ -134,6 +135,14 @@ impl Round<'_> {
         self.count >= MAX_LAUNCHES || self.bytes >= MAX_LAUNCH_BYTES
     }
 
+    /// Returns whether an offer has enough memory and CPUs. That cheaply rules most classes out in a full cluster.
+    fn may_fit(&self, needs: &Needs) -> bool {
+        let has = |room: &Room, name| room.left().scalar(name) >= needs.resources().scalar(name);
+        self.rooms
+            .iter()
+            .any(|it| has(it, "cpus") && has(it, "mem"))
+    }
+
     /// Places one command of a batch.
     fn serve(&mut self, batch: &mut Batch, scheduler: &str, now: Duration) -> Turn {
         let (needs, mut placed) = (batch.header.needs.clone(), None);
@@ -165,10 +174,15 @@ impl Round<'_> {
             return if has_room { Turn::Passed } else { Turn::NoRoom };
         };
         self.count += 1;
-        self.bytes += run.command.len() + batch.settings_bytes;
         self.used += &needs.resources().quantities();
         if let Some((offer, tasks)) = offers.get(index).zip(self.tasks.get_mut(index)) {
-            tasks.push(batch.launch(run, offer, resources, scheduler, now));
+            let task = batch.launch(run, offer, resources, scheduler, now);
+            let texts = task
+                .command
+                .iter()
+                .flat_map(|it| it.value.iter().chain(&it.arguments));
+            self.bytes += batch.settings_bytes + texts.map(String::len).sum::<usize>();
+            tasks.push(task);
         }
         Turn::Launched
     }

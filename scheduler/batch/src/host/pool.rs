@@ -39,7 +39,7 @@ pub(super) struct Rank {
 
 /// A batch's entry in the queue.
 #[derive(Debug, Clone)]
-pub(super) struct Place {
+pub(super) struct QueueEntry {
     /// The text of its needs.
     pub(super) class: String,
     pub(super) rank: Rank,
@@ -113,7 +113,7 @@ impl Pool {
 
     pub(super) fn remove(&mut self, batch: &Batch, now: Duration) {
         self.usage = self.usage.minus(batch.usage);
-        self.dequeue(batch.place.as_ref());
+        self.dequeue(batch.queued.as_ref());
         self.running.remove(&batch.id);
         self.stuck.remove(&batch.id);
         batch
@@ -123,7 +123,7 @@ impl Pool {
     }
 
     /// Brings its lists up to date with a batch that has changed.
-    pub(super) fn file(&mut self, batch: &mut Batch, now: Duration) {
+    pub(super) fn sync_batch(&mut self, batch: &mut Batch, now: Duration) {
         let class = batch.header.needs.text();
         let rank = Rank {
             running: batch.tasks.len(),
@@ -131,7 +131,7 @@ impl Pool {
             id: batch.id,
         };
         let is_new_class = !self.queue.contains_key(class);
-        let former = batch.place.take();
+        let former = batch.queued.take();
         self.dequeue(former.as_ref());
         if batch.wanted() > 0 {
             // Offers that another batch has declined may suit this one.
@@ -142,13 +142,13 @@ impl Pool {
                 .filter(|it| it.rank == rank)
                 .map_or(now, |it| it.since);
             self.queue.entry(class.to_owned()).or_default().insert(rank);
-            batch.place = Some(Place {
+            batch.queued = Some(QueueEntry {
                 class: class.to_owned(),
                 rank,
                 since,
             });
         }
-        let is_stuck = batch.place.is_some() && batch.commands.needs_agents(&batch.tasks);
+        let is_stuck = batch.queued.is_some() && batch.commands.needs_agents(&batch.tasks);
         for (list, is_in) in [
             (&mut self.running, rank.running > 0),
             (&mut self.stuck, is_stuck),
@@ -164,8 +164,8 @@ impl Pool {
         }
     }
 
-    fn dequeue(&mut self, place: Option<&Place>) {
-        if let Some(Place { class, rank, .. }) = place
+    fn dequeue(&mut self, entry: Option<&QueueEntry>) {
+        if let Some(QueueEntry { class, rank, .. }) = entry
             && let Some(ranks) = self.queue.get_mut(class)
         {
             ranks.remove(rank);

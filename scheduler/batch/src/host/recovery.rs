@@ -1,9 +1,10 @@
 //! A new leader asks the agents what has run, before it launches anything.
 //!
-//! After a failover they tell nothing new. But the records may be those of a backup, and nobody can be sure that they
-//! are not. Then commands have finished that the records take for waiting.
+//! The records may come from a backup, and list commands as waiting that have finished since. Nothing shows that for
+//! sure, so every new leader asks.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -13,7 +14,7 @@ use tracing::{info, warn};
 
 use super::agents::Agents;
 use super::batch::Batch;
-use super::{Effect, Host};
+use super::{Call, Effect, Host};
 use crate::api::BatchId;
 
 /// Maximum time for which launches wait for an agent's answer. A later one still counts.
@@ -27,10 +28,10 @@ type Since = BTreeMap<BatchId, u64>;
 
 #[derive(Debug)]
 pub(super) struct Recovery {
-    /// The first question for each agent. It names the batches that had not ended.
+    /// The batches to ask about.
     since: Since,
-    /// The rest of the question for each agent that has begun to answer. Empty once it has ended.
-    rest: BTreeMap<SocketAddr, Since>,
+    /// The open question for each agent that has named its batches. Empty once it has told all.
+    questions: BTreeMap<SocketAddr, Since>,
     timeout: Duration,
     stage: Stage,
 }
@@ -49,16 +50,17 @@ impl Recovery {
             let running = batch.tasks.iter().map(|it| it.1.number).min();
             (batch.id, running.unwrap_or(batch.tasks.launched() + 1))
         };
-        let unfinished = batches.iter().filter(|it| it.header.ended.is_none());
-        let since: Since = unfinished.map(first_doubtful).collect();
+        let is_unfinished = |it: &Batch| it.header.ended.is_none();
+        // A user may have retried a batch after its end in the backup.
+        let doubtful = batches.iter().filter(|it| is_restored || is_unfinished(it));
         Self {
-            stage: if since.is_empty() {
-                Stage::Over
-            } else {
+            stage: if batches.iter().any(is_unfinished) {
                 Stage::NoMaster
+            } else {
+                Stage::Over
             },
-            since,
-            rest: BTreeMap::new(),
+            since: doubtful.map(first_doubtful).collect(),
+            questions: BTreeMap::new(),
             timeout: if is_restored {
                 RESTORE_TIMEOUT
             } else {
@@ -90,7 +92,8 @@ impl Recovery {
         let Some(until) = self.deadline() else {
             return;
         };
-        if agents.are_complete() && agents.keepers().all(|it| self.question(it).is_empty()) {
+        let has_told_all = |agent| self.questions.get(&agent).is_some_and(Since::is_empty);
+        if agents.are_complete() && agents.with_results().all(has_told_all) {
             info!("the agents have told what has run of the batches");
             self.stage = Stage::Over;
         } else if until <= now {
@@ -98,20 +101,35 @@ impl Recovery {
             self.stage = Stage::Over;
         }
     }
-
-    fn question(&self, agent: SocketAddr) -> &Since {
-        self.rest.get(&agent).unwrap_or(&self.since)
-    }
 }
 
 impl Host {
-    /// Asks each agent that has not told all.
+    /// Asks an agent about those of its batches that are in doubt, when it names them for the first time.
+    pub(super) fn begin_survey<'a>(
+        &mut self,
+        agent: SocketAddr,
+        held: impl Iterator<Item = &'a BatchId>,
+        effects: &mut Vec<Effect>,
+    ) {
+        let Recovery {
+            since, questions, ..
+        } = &mut self.recovery;
+        if let Entry::Vacant(question) = questions.entry(agent) {
+            question.insert(held.filter_map(|id| Some((*id, *since.get(id)?))).collect());
+            effects.extend(self.survey(agent));
+        }
+    }
+
+    /// Repeats the open questions.
     pub(super) fn send_surveys(&self, effects: &mut Vec<Effect>) {
-        effects.extend(self.agents.keepers().filter_map(|it| self.survey(it)));
+        effects.extend(self.agents.with_results().filter_map(|it| self.survey(it)));
     }
 
     fn survey(&self, agent: SocketAddr) -> Option<Effect> {
-        let since = Some(self.recovery.question(agent))
+        let since = self
+            .recovery
+            .questions
+            .get(&agent)
             .filter(|it| !it.is_empty())?
             .clone();
         let scheduler = self.config.name.clone();
@@ -124,19 +142,22 @@ impl Host {
         found: Found,
         effects: &mut Vec<Effect>,
     ) {
+        let Some(question) = self.recovery.questions.get_mut(&agent) else {
+            return;
+        };
         let mut rest = Since::new();
         if let Some(last) = found
             .tasks
             .last()
             .filter(|_| found.tasks.len() >= MAX_FOUND_TASKS)
         {
-            rest = self.recovery.question(agent).clone().split_off(&last.batch);
+            rest = question.clone().split_off(&last.batch);
             // The answer may be the repetition of an earlier one.
             (rest.entry(last.batch)).and_modify(|it| *it = last.launch.saturating_add(1).max(*it));
         }
-        let has_advanced = rest != *self.recovery.question(agent);
-        self.recovery.rest.insert(agent, rest);
-        effects.extend(self.survey(agent).filter(|_| has_advanced));
+        if std::mem::replace(question, rest) != *question {
+            effects.extend(self.survey(agent));
+        }
         for task in found.tasks {
             self.task_found(&task, effects);
         }
@@ -156,6 +177,12 @@ impl Host {
             || self.adopt(&key, &status, Some(task.started), effects);
         if is_known && task.end.is_some() {
             self.apply(&key, &status, Some(task.framework.as_str()));
+        } else if is_known && self.deferred.remove(task.task.as_str()).is_some() {
+            // The master has not known the task, and is asked again now that its agent is there.
+            effects.push(Effect::Call(
+                key,
+                Call::Adopt(task.task.clone(), task.agent.clone()),
+            ));
         }
     }
 }

@@ -4,10 +4,14 @@ use std::collections::BTreeSet;
 
 use scheduler_core::access::Rights;
 
+use super::admission::check_user;
 use super::batch::{Batch, TaskName};
 use super::{Answer, BatchRequest, Host, Refusal, Reply, Request, last_part};
 use crate::Needs;
 use crate::api::{BatchId, Cancellation, Collected, State};
+
+/// The reason of a command that a user has cancelled by itself.
+const CANCELLED: &str = "Cancelled by a user";
 
 impl Host {
     pub(super) fn serve(&mut self, request: Request, rights: &Rights) -> Answer {
@@ -40,7 +44,11 @@ impl Host {
                 return Ok(Reply::Results(Box::new(self.results(batch, after))));
             }
             BatchRequest::Cancel(which) => self.cancel(id, which)?,
-            BatchRequest::Retry(needs) => self.retry(id, needs)?,
+            BatchRequest::Retry(needs) => {
+                let user = batch.commands.settings().user.as_deref();
+                check_user(user.filter(|_| batch.header.is_confined), rights)?;
+                self.retry(id, needs)?;
+            }
             BatchRequest::Collected(report) => self.collected(id, &report)?,
             BatchRequest::Remove => {
                 self.remove(id);
@@ -84,8 +92,14 @@ impl Host {
             Cancellation::All => batch.cancel(true),
             Cancellation::Waiting => batch.cancel(false),
             Cancellation::One(number) if (1..=batch.commands.count()).contains(&number) => {
-                batch.cancel_command(number - 1)
+                if batch.task_of(number - 1).is_some() {
+                    return Err(Refusal::Conflict(format!(
+                        "Command {number} has just started. `mesos kill` ends a running one"
+                    )));
+                }
+                batch.commands.fail(number - 1, CANCELLED);
             }
+
             Cancellation::One(number) => {
                 return Err(Refusal::Invalid(format!(
                     "'{}' has no command {number}",

@@ -87,7 +87,7 @@ impl Pool {
         let waits = |id: BatchId| {
             batches
                 .get(&id)
-                .is_some_and(|it| it.tasks.is_empty() && it.place.is_some())
+                .is_some_and(|it| it.tasks.is_empty() && it.queued.is_some())
         };
         if self.hold.take_if(|it| !waits(it.batch)).is_some() {
             self.revive_by(now);
@@ -106,7 +106,7 @@ impl Pool {
             it.tasks.is_empty()
                 && it.commands.wait(&it.tasks).is_none()
                 && it
-                    .place
+                    .queued
                     .as_ref()
                     .is_some_and(|it| it.since + HOLD_DELAY <= now)
         };

@@ -85,7 +85,7 @@ impl Host {
             Connection::Subscribed => {}
         }
         batch.commands.wait(&batch.tasks).or_else(|| {
-            let place = batch.place.as_ref()?;
+            let place = batch.queued.as_ref()?;
             Some(Wait::Room {
                 is_queued: batch.tasks.is_empty()
                     && pool.queue.get(&place.class)?.first() != Some(&place.rank),

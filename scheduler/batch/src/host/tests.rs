@@ -48,6 +48,7 @@ fn submission(id: u64, commands: usize, cpus: u32) -> Submission {
             attempts: 1,
             ..Settings::default()
         },
+        local_user: None,
         env: Variables::default(),
         commands: CommandList::Array {
             template: "echo {}".to_owned(),
@@ -407,6 +408,38 @@ fn only_the_tasks_of_a_removed_batch_are_killed_and_not_those_of_an_unknown_one(
 }
 
 #[test]
+fn a_task_that_returns_after_it_was_given_up_counts_if_it_has_finished() {
+    let mut site = Site::with(&[(2, 1)]);
+    let tasks = site.offer(2);
+    site.end(&tasks, TaskState::TaskUnreachable);
+    site.wait(Duration::from_secs(120));
+    assert_eq!(names(&site.offer(1)), "b0-1");
+    site.end(&tasks, TaskState::TaskFinished);
+    assert_eq!((site.status(0).state, site.kills()), (State::Done, 1));
+}
+
+#[test]
+fn a_new_leader_forgets_the_masters_doubt_once_the_task_turns_up() {
+    let mut site = Site::with(&[(1, 1)]);
+    let tasks = site.offer(1);
+    let mut next = Site::start(site.records);
+    next.subscribe();
+    let (task_id, state) = (tasks[0].task_id.clone(), TaskState::TaskUnknown.into());
+    let unknown = TaskStatus {
+        task_id,
+        state,
+        ..Default::default()
+    };
+    next.input(Input::Framework(
+        pool(),
+        FrameworkEvent::Update(Box::new(unknown)),
+    ));
+    next.end(&tasks, TaskState::TaskRunning);
+    next.wait(Duration::from_secs(20));
+    assert_eq!(next.status(0).state, State::Running);
+}
+
+#[test]
 fn a_full_disk_never_ends_a_batch() {
     let mut site = Site::with(&[(1, 1)]);
     let refusal = TaskStatus {
@@ -453,7 +486,17 @@ fn a_wrong_batch_is_refused_and_a_repeated_one_is_stored_once() {
             .map(|it| it.to_string())
     };
     type Edit = fn(&mut Submission);
-    let cases: [(Edit, &str); 6] = [
+    let cases: [(Edit, &str); 7] = [
+        (
+            |it| {
+                it.settings.arguments = Some(vec!["{}".repeat(100_000)]);
+                it.commands = CommandList::EachLine {
+                    template: String::new(),
+                    lines: "a".repeat(100_000),
+                };
+            },
+            "no command of more than",
+        ),
         (|it| it.name = "b0".parse().unwrap(), "exists already"),
         (
             |it| it.commands = submission(1, 500_001, 1).commands,

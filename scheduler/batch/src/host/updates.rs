@@ -13,7 +13,7 @@ use super::{Call, Effect, Host, PoolKey, STORE_DELAY};
 use crate::{DETAILS_TIMEOUT, Task, is_end_without_details};
 
 /// Maximum number of characters that are kept of a task's message.
-const MAX_MESSAGE_CHARS: usize = 1_000;
+const MAX_MESSAGE_CHARS: usize = 500;
 
 impl Host {
     pub(super) fn update(
@@ -52,9 +52,9 @@ impl Host {
             } else {
                 Duration::ZERO
             };
-            self.deferred
-                .insert((now + delay, id), (key.clone(), status.clone()));
+            self.deferred.add(now + delay, key.clone(), status.clone());
         } else if is_known {
+            self.deferred.remove(&id);
             self.apply(key, &status, None);
         }
         if status.uuid.is_some() && has_ended {
@@ -70,12 +70,8 @@ impl Host {
 
     pub(super) fn apply_deferred(&mut self) {
         while !self.recovery.is_active()
-            && let Some(entry) = self
-                .deferred
-                .first_entry()
-                .filter(|it| it.key().0 <= self.now)
+            && let Some((key, status)) = self.deferred.pop_due(self.now)
         {
-            let (key, status) = entry.remove();
             self.apply(&key, &status, None);
         }
     }

@@ -14,32 +14,32 @@ const KEYS: [&str; 6] = [
 
 pub(in crate::server) const DESCRIPTIONS: &[Description] = &[
     Description::gauge(
-        KEYS[0],
+        "scheduler/batches",
         "scheduler_batches",
         "Detached batches, also those that have ended.",
     ),
     Description::gauge(
-        KEYS[1],
+        "scheduler/batch_commands",
         "scheduler_batch_commands",
         "Commands of the detached batches.",
     ),
     Description::gauge(
-        KEYS[2],
+        "scheduler/batch_bytes",
         "scheduler_batch_bytes",
         "Size of their commands, scripts and variables.",
     ),
     Description::gauge(
-        KEYS[3],
+        "scheduler/largest_role_batches",
         "scheduler_largest_role_batches",
         "Detached batches of the role that has most.",
     ),
     Description::gauge(
-        KEYS[4],
+        "scheduler/largest_role_batch_commands",
         "scheduler_largest_role_batch_commands",
         "Commands in the batches of the role that has most.",
     ),
     Description::gauge(
-        KEYS[5],
+        "scheduler/largest_role_batch_bytes",
         "scheduler_largest_role_batch_bytes",
         "Size of the batches of the role that has most.",
     ),

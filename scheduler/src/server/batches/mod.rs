@@ -11,7 +11,9 @@ use daemon::{Batch, BatchActor};
 use extensions::results::{self, Found, Holdings};
 use runtime::{Actor, Context, Declaration, Pid, Placement, Timer};
 use scheduler_api::BatchCall;
-use scheduler_batch::host::{Answer, Call, Config, Effect, FrameworkEvent, Host, Input, PoolKey};
+use scheduler_batch::host::{
+    Answer, Call, Config, Effect, FrameworkEvent, Host, Input, PoolKey, Refusal, Request,
+};
 use scheduler_core::records::{Records, Write};
 use tokio::sync::oneshot;
 use tracing::debug;
@@ -25,6 +27,9 @@ use super::view::View;
 
 /// The name of a write in introspection and traces.
 const WRITE_NAME: &str = "store batches";
+
+/// Size of the state from which no batch is added. The rest is for the results of the others, and for services.
+const MAX_STATE_BYTES: u64 = 1_000_000_000;
 
 pub(super) struct Batches {
     /// `None` until the actor's own thread has read the records.
@@ -90,6 +95,11 @@ impl Batches {
     }
 
     fn serve(&mut self, _: &Pid, call: BatchCall, context: &mut Context<'_, Self>) {
+        if matches!(call.request, Request::Submit(_)) && self.store.size() > MAX_STATE_BYTES {
+            let text = "The scheduler's state is nearly full: first remove batches".to_owned();
+            let _ = call.reply.send(Err(Refusal::Limit(text)));
+            return;
+        }
         self.requests += 1;
         self.replies.insert(self.requests, call.reply);
         self.feed(
@@ -165,7 +175,7 @@ impl Batches {
 }
 
 impl Actor for Batches {
-    const KIND: &'static str = "batches";
+    const KIND: &'static str = "batch-host";
 
     fn declare(declaration: &mut Declaration<Self>) {
         declaration

@@ -28,6 +28,7 @@ fn submission(number: usize, batch: DetachedBatch) -> Submission {
             at_most: batch.at_most,
             ..Settings::default()
         },
+        local_user: None,
         env: Variables::default(),
         commands: CommandList::Lines(format!("{}\n", batch.seconds).repeat(batch.commands)),
         unreachable_timeout: UNREACHABLE_TIMEOUT,
