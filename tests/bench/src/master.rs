@@ -151,15 +151,18 @@ impl Master {
         Ok(agent)
     }
 
-    /// Waits until a metric has the given value.
+    /// Waits until a metric has the given value. Fails if it stands still at another.
     pub fn wait_for(&self, name: &str, wanted: usize) -> Result<()> {
-        let started = Instant::now();
+        let (mut last, mut changed) = (None, Instant::now());
         loop {
             let found = metric(self.peer(), name, PEER_TIMEOUT)?;
             if found == Some(wanted as f64) {
                 return Ok(());
             }
-            if started.elapsed() > PEER_TIMEOUT {
+            if found != last {
+                (last, changed) = (found, Instant::now());
+            }
+            if changed.elapsed() > PEER_TIMEOUT {
                 return Err(format!("{name} is {found:?} and not {wanted}").into());
             }
             sleep(POLL_INTERVAL);

@@ -6,6 +6,7 @@ mod allocate;
 mod claims;
 mod closed;
 mod cluster_busy;
+mod detached;
 mod failover;
 mod failover_mttr;
 mod group_network;
@@ -92,6 +93,24 @@ pub const CASES: &[Case] = &[
         about: "run.batch on an agent with cgroups/cpu and cgroups/mem, which needs root",
         has_reference: false,
         run: run_batch::run_isolated,
+    },
+    Case {
+        name: "run.detached",
+        about: "run.batch with --detach, beside the attached batch and xargs, and a deployment meanwhile",
+        has_reference: false,
+        run: detached::run,
+    },
+    Case {
+        name: "run.detached.large",
+        about: "the same with 100,000 commands, without the deployment",
+        has_reference: false,
+        run: detached::run_large,
+    },
+    Case {
+        name: "submit",
+        about: "100 and 1,000 scripts through `mesos submit`: time, and the scheduler's memory",
+        has_reference: false,
+        run: detached::run_submit,
     },
     Case {
         name: "share",

@@ -11,7 +11,7 @@ use crate::report::{Figures, add_peer, processor_time};
 
 pub(super) const COMMANDS: usize = 2_000;
 pub(super) const AT_ONCE: usize = 32;
-const PROGRAM: &str = "/bin/true";
+pub(super) const PROGRAM: &str = "/bin/true";
 const ISOLATION: &str = "--isolation=cgroups/cpu,cgroups/mem";
 const HYPERQUEUE_SCRIPT: &str = include_str!("../../hyperqueue_batch.py");
 

@@ -1,5 +1,7 @@
 //! Measures the time from a request to `mesos-scheduler` until all instances run.
 
+use std::net::SocketAddr;
+use std::ops::Range;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -52,13 +54,22 @@ fn deploy(
 ) -> Result<(f64, f64)> {
     let (address, scheduler) = start_scheduler(side.folder, master.address)?;
     master.wait_for("master/frameworks_active", 1)?;
+    (scheduler.process()).during(|| await_deployment(address, 0..services, instances))
+}
+
+/// Deploys a service for each number, and returns the seconds until all instances run.
+pub(super) fn await_deployment(
+    address: SocketAddr,
+    services: Range<usize>,
+    instances: usize,
+) -> Result<f64> {
     // Marathon's form, whose deployment ends as soon as all instances run.
     let app = |number| json!({"id": format!("s{number}"), "cmd": "sleep 600", "instances": instances, "cpus": 0.1, "mem": 32, "ports": []});
-    let apps = Value::from_iter((0..services).map(app)).to_string();
+    let apps = Value::from_iter(services.map(app)).to_string();
     let (mut request, mut body) = (Vec::new(), Vec::new());
     put_post(&mut request, address, "/v1/workloads", "", apps.as_bytes());
     let mut connection = Connection::open(address, PEER_TIMEOUT)?;
-    let (started, used_before) = (Instant::now(), scheduler.process().seconds()?);
+    let started = Instant::now();
     connection.send(&request)?;
     connection.response("200", &mut body)?;
     while is_deploying(&mut connection)? {
@@ -67,8 +78,7 @@ fn deploy(
         }
         sleep(POLL_INTERVAL);
     }
-    let seconds = started.elapsed().as_secs_f64();
-    Ok((seconds, scheduler.process().seconds()? - used_before))
+    Ok(started.elapsed().as_secs_f64())
 }
 
 /// Returns whether a deployment is in progress. The metrics tell that at a constant cost.
