@@ -19,7 +19,7 @@ const FOR_ALL_LOGINS: &[&str] = &[
     // The scheduler.
     "/candidates", "/deployments", "/evacuate", "/jobs", "/output", "/ping", "/proxies", "/scheduler", "/services",
     "/summary", "/ui", "/v1", "/v1/scheduler", "/v2/apps", "/v2/deployments", "/v2/events", "/v2/groups", "/v2/info",
-    "/v2/leader", "/v2/plugins", "/v2/pods", "/v2/queue", "/v2/tasks", "/v1/uploads",
+    "/v2/leader", "/v2/plugins", "/v2/pods", "/v2/queue", "/v2/tasks", "/v1/uploads", "/batches", "/v1/batches",
 ];
 
 /// Returns the action and object that an endpoint needs, if Apache Mesos has no rule for it.
