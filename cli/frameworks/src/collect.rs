@@ -3,6 +3,7 @@
 //! Both follow the stored results, and begin with those of earlier processes. So after a crash at any
 //! point, the next process leaves each command once in the log, and its output in the folder.
 
+mod namesake;
 mod output;
 mod results;
 mod table;

@@ -4,6 +4,7 @@ use std::error::Error;
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};
 use std::path::Path;
+use std::time::Duration;
 
 use daemon::flags::Flags;
 use http::Method;
@@ -87,7 +88,7 @@ pub(crate) async fn submit(
         settings,
         commands,
         unreachable_timeout: common.settings.unreachable_timeout,
-        keep: duration(flags, "keep")?.unwrap_or(DEFAULT_KEEP),
+        keep: keep(flags)?,
     };
     let name = send(scheduler, &submission).await?.name;
     let text = if flags.get("script")? {
@@ -253,6 +254,16 @@ fn read_text(path: &str) -> Result<String, Box<dyn Error>> {
         return Ok(text.replace("\r\n", "\n"));
     }
     Ok(text.to_owned())
+}
+
+/// Reads `--keep`. A bare number would be seconds, and so lose the results of a user who means days.
+fn keep(flags: &Flags) -> Result<Duration, Box<dyn Error>> {
+    match flags.get::<Option<String>>("keep")? {
+        Some(text) if text.trim().parse::<f64>().is_ok() => {
+            Err(format!("Invalid --keep '{text}': add a unit, as in {text}d or {text}h").into())
+        }
+        _ => Ok(duration(flags, "keep")?.unwrap_or(DEFAULT_KEEP)),
+    }
 }
 
 #[cfg(test)]

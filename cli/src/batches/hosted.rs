@@ -1,9 +1,11 @@
 //! The detached batches that a scheduler hosts, and the requests about one of them.
 
+use std::collections::BTreeSet;
 use std::error::Error;
 use std::rc::Rc;
 
 use bytes::Bytes;
+use client::cluster::Cluster;
 use extensions::results::Mark;
 use http::Method;
 use messages::v1::{Task, TaskState};
@@ -14,6 +16,7 @@ use scheduler_batch::api::{
 
 use crate::find::{all_tasks, is_active};
 use crate::output::hints::quote;
+use crate::output::some_of;
 use crate::scheduler::{Scheduler, SchedulerError};
 
 /// Number of times that a change is sent if its answer gets lost.
@@ -30,6 +33,25 @@ pub(crate) struct Hosted<'a> {
 /// Returns all batches that a scheduler shows to the user, the oldest first.
 pub(crate) async fn list(scheduler: &Scheduler<'_>) -> Result<Vec<BatchStatus>, SchedulerError> {
     query(scheduler, "batches").await
+}
+
+/// Describes the uncollected results on the agents with these IDs. Returns `None` if no scheduler knows of any.
+pub(crate) async fn uncollected_on(cluster: &Cluster, agents: &[String]) -> Option<String> {
+    let schedulers = Scheduler::all(cluster, |it| it.connected).await;
+    let mut names = BTreeSet::new();
+    for scheduler in schedulers.unwrap_or_default() {
+        for agent in agents {
+            let path = format!("batches?uncollected_on={}", encode(agent));
+            let found = query(&scheduler, &path).await.unwrap_or_default();
+            names.extend(found.iter().map(|it| it.name.to_string()));
+        }
+    }
+    names.first()?;
+    Some(format!(
+        "Uncollected results of {} are lost without this machine. `mesos logs NAME --output=DIR` collects them while \
+         it is there, and `mesos trigger NAME` makes them again.",
+        some_of(&Vec::from_iter(names))
+    ))
 }
 
 /// Reads a list of batches. A scheduler of release 1.13 lacks the route, and has none.

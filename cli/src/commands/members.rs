@@ -17,6 +17,7 @@ use setup::protocol::{Listing, Request};
 
 use super::operator::{call, send};
 use crate::agent_name::{id_of, missing};
+use crate::batches::hosted::uncollected_on;
 use crate::output::{note, print_hint, print_text};
 use crate::roster::{await_applied, describe};
 use crate::scheduler::volumes::ServiceVolumes;
@@ -102,6 +103,7 @@ async fn remove_machine(
     ids.sort();
     ids.dedup();
     let loss = ServiceVolumes::read(cluster).await.loss_of(&ids);
+    let loss = loss.into_iter().chain(uncollected_on(cluster, &ids).await);
     operate::<()>(Request::RemoveMachine(address)).await?;
     for value in ids {
         let mark_agent_gone = Some(MarkAgentGone {
@@ -119,7 +121,7 @@ async fn remove_machine(
     print_hint(&format!(
         "Removed {address}. To return, it needs `mesos join` with a new token, or with that of a scaling group. {}\n{}",
         await_applied().await,
-        loss.map(|it| it + "\n").unwrap_or_default()
+        loss.map(|it| it + "\n").collect::<String>()
     ))
 }
 

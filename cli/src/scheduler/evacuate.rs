@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{Scheduler, SchedulerError, id};
 use crate::agent_name::id_of;
+use crate::batches::hosted::uncollected_on;
 use crate::find::is_active;
 use crate::output::{ask_user, confirm, note, print_text, some_of};
 
@@ -28,7 +29,7 @@ const MAX_SHOWN: usize = 5;
 /// The arguments of the commands that empty an agent.
 #[derive(Debug, Args)]
 pub(crate) struct Evacuate {
-    /// Asks nothing, and stops services that have persistent volumes or don't move.
+    /// Asks nothing, and stops services that have persistent volumes or don't move. Gives up uncollected results.
     #[arg(long)]
     yes: bool,
     /// Time without a moved instance or an ended run, after which the rest is stopped.
@@ -72,6 +73,11 @@ impl Evacuate {
             if !confirm(&warning)?.ok_or_else(|| format!("{warning} Add --yes to confirm."))? {
                 return Err("Nothing was stopped.".into());
             }
+        }
+        match uncollected_on(cluster, &evacuated.agents).await {
+            Some(warning) if is_final && !self.yes => self.ask(&warning)?,
+            Some(warning) => note(&warning),
+            None => {}
         }
         let all = cluster.agents().await?.agents;
         let mut others = all.iter().filter(|it| it.active && !it.deactivated());

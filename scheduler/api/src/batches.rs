@@ -121,7 +121,9 @@ fn parse(call: &Call<'_>, path: &[&str]) -> Result<host::Request, Error> {
         ));
     }
     let Some((id, rest)) = path.split_first() else {
+        let agents = parameters(call.request, "uncollected_on");
         return match call.method() {
+            "GET" if !agents.is_empty() => Ok(host::Request::Uncollected(agents)),
             "GET" => Ok(host::Request::List(parameters(call.request, "name"))),
             "POST" => Ok(host::Request::Submit(Box::new(submission(call)?))),
             _ => Err(call.unsupported()),

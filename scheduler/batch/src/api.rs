@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `GET batches` | a [`BatchStatus`] for each batch that the client may see, the oldest first |
 //! | `GET batches?name=A&name=B` | those with one of these IDs or names. A name may lack its team |
+//! | `GET batches?uncollected_on=A&uncollected_on=B` | those with uncollected results on the agents with these IDs |
 //! | `POST batches`, with a [`Submission`] | the [`BatchStatus`]. A repetition changes nothing |
 //! | `GET batches/ID` | the [`BatchStatus`] |
 //! | `GET batches/ID/commands?from=1&limit=100&state=failed` | a [`CommandStatus`] for each match, by number |
@@ -91,7 +92,7 @@ pub enum Cancellation {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Collected {
-    /// Whether the batch had ended, and the client has all its results.
+    /// Whether the batch had ended, and the client has all its results. If not, it no longer counts as collected.
     pub is_complete: bool,
     /// The IDs of the tasks whose agents say that their sandboxes are removed. Their commands are then lost.
     pub missing: BTreeSet<String>,
@@ -105,13 +106,13 @@ pub enum State {
     Waiting,
     /// It has a task.
     Running,
-    /// It has succeeded, and its result can be fetched. Of a batch, all commands are done.
+    /// It has succeeded, and its result can be fetched or was collected. Of a batch, all commands are done.
     Done,
     /// It has used up its attempts.
     Failed,
     /// It won't run, since a user or `--max_failures` has stopped its batch.
     Cancelled,
-    /// It has succeeded, but its sandbox is removed or its agent is away.
+    /// It has succeeded, but its sandbox is removed or its agent is away, and the batch is not collected.
     Lost,
 }
 

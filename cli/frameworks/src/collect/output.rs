@@ -189,6 +189,12 @@ impl Folder {
             })
     }
 
+    /// Returns whether `--collect` has found nothing of a command.
+    pub fn has_empty_results(&self, name: &str) -> bool {
+        let files = fs::read_dir(self.copy_of(name, RESULTS));
+        !self.patterns.is_empty() && files.is_ok_and(|mut it| it.next().is_none())
+    }
+
     /// Returns the name of a command's folder of results, or else of its standard output, if the folder has one.
     pub(super) fn main_copy(&self, name: &str) -> Option<String> {
         let mut copies = [RESULTS, STREAMS[0]]

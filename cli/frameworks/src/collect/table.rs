@@ -1,14 +1,14 @@
 //! The table in a folder of results, which leads from each command's input to its files.
 
 use std::fs::{self, File};
-use std::io::{self, BufWriter, Write as _};
+use std::io::{self, BufRead as _, BufReader, BufWriter, Write as _};
 use std::path::PathBuf;
 
 use scheduler_batch::api::CommandStatus;
 
 use super::Folder;
 
-const FILE: &str = "commands.tsv";
+pub(super) const FILE: &str = "commands.tsv";
 const HEAD: &str = "number\tname\tinput\tstate\texit_code\tfiles\n";
 
 /// Stands for a value that is missing.
@@ -22,18 +22,30 @@ pub struct Table<'a> {
 }
 
 impl Folder {
-    /// Starts to write the table of its commands.
+    /// Starts to write the table of the commands `NAME-1`, `NAME-2` … The lines of other batches stay.
     ///
     /// # Errors
     ///
     /// If the file can't be written.
-    pub fn table(&self) -> Result<Table<'_>, String> {
+    pub fn table(&self, name: &str) -> Result<Table<'_>, String> {
         let part = self
             .path
             .join(format!(".{FILE}.{}.part", std::process::id()));
         let mut file = BufWriter::new(File::create(&part).map_err(|it| unwritable(self, &it))?);
         file.write_all(HEAD.as_bytes())
             .map_err(|it| unwritable(self, &it))?;
+        let earlier = File::open(self.path.join(FILE)).map(BufReader::new);
+        let lines = earlier
+            .into_iter()
+            .flat_map(|it| it.lines().map_while(Result::ok).skip(1));
+        let is_own = |line: &str| {
+            line.split('\t')
+                .nth(1)
+                .is_none_or(|it| is_command_of(name, it))
+        };
+        for line in lines.filter(|it| !is_own(it)) {
+            writeln!(file, "{line}").map_err(|it| unwritable(self, &it))?;
+        }
         Ok(Table {
             folder: self,
             part,
@@ -83,6 +95,12 @@ impl Drop for Table<'_> {
     fn drop(&mut self) {
         let _ = fs::remove_file(&self.part);
     }
+}
+
+/// Returns whether a name such as `build-7` is that of a command of this batch.
+pub(super) fn is_command_of(batch: &str, command: &str) -> bool {
+    let parts = command.rsplit_once('-');
+    parts.is_some_and(|(name, number)| name == batch && number.parse::<usize>().is_ok())
 }
 
 fn unwritable(folder: &Folder, error: &io::Error) -> String {

@@ -320,7 +320,7 @@ impl Restore {
                  volumes. An agent that knows one of the new servers follows by itself.\n\
                  People follow with `mesos login --servers={servers}`, and with a new --via if they use one.\n\
                  If the addresses have changed, scaling groups need new tokens, frameworks `mesos logins add-framework`, \
-                 and detached batches `mesos kill` and `mesos trigger`.\n\
+                 and batches that release 1.13 has started `mesos kill` and `mesos trigger`.\n\
                  `mesos state unknown` lists tasks and volumes that are newer than the backup."
             ));
         }

@@ -10,7 +10,7 @@ use tokio::sync::mpsc::unbounded_channel;
 
 use super::results::{ResultReader, conclude};
 use crate::batches::hosted::Hosted;
-use crate::output::note;
+use crate::output::{note, some_of};
 
 pub(super) const NEEDS_BATCH: &str = "--output needs the name of a detached batch. `mesos status` lists them. For another batch, give it to `mesos run`";
 
@@ -53,6 +53,9 @@ impl Collection {
 
     pub(super) async fn run(&self, batch: Hosted<'_>, follow: bool) -> Result<(), Box<dyn Error>> {
         let folder = self.open(&batch.status.collect, batch.status.counts.total())?;
+        let first = batch.command(1).await?.name;
+        let name = first.rsplit_once('-').unwrap_or_default().0;
+        folder.claim(&name.replace('/', "_"), batch.status.id)?;
         let cluster = batch.scheduler().cluster;
         let mut reader = ResultReader::new(batch, follow);
         let (sender, receiver) = unbounded_channel();
@@ -70,8 +73,8 @@ impl Collection {
         let (read, gaps) = tokio::join!(read, folder.fetch_each(receiver, cluster));
         read?;
         let mut batch = reader.batch;
-        let (mut table, mut collected) = (folder.table()?, Collected::default());
-        let (mut lost, mut unreadable) = (0, 0);
+        let (mut table, mut collected) = (folder.table(name)?, Collected::default());
+        let (mut lost, mut unreadable, mut empty) = (0, 0, Vec::new());
         batch
             .each_command(|command| {
                 match (command.state, gaps.get(&command.name)) {
@@ -81,18 +84,29 @@ impl Collection {
                         collected.missing.extend(gap.task.clone());
                     }
                     (State::Done | State::Failed, Some(gap)) if !gap.is_removed => unreadable += 1,
+                    (State::Done, None) if folder.has_empty_results(&command.name) => {
+                        empty.push(command.name.clone());
+                    }
                     _ => {}
                 }
                 Ok(table.add(&command)?)
             })
             .await?;
         table.finish()?;
-        collected.is_complete = batch.status.is_over() && lost + unreadable == 0;
+        collected.is_complete = batch.status.is_over() && lost + unreadable + empty.len() == 0;
         if let Err(error) = batch.report(&collected).await {
             note(&format!(
                 "warning: the scheduler doesn't know of this collection: {error}"
             ));
         }
-        conclude(&batch, lost, unreadable)
+        conclude(&batch, lost, unreadable)?;
+        if empty.is_empty() {
+            return Ok(());
+        }
+        Err(format!(
+            "--collect has found nothing of {}. To try another path, give --collect and a new folder.",
+            some_of(&empty)
+        )
+        .into())
     }
 }

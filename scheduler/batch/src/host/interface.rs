@@ -128,6 +128,8 @@ pub enum Call {
 pub enum Request {
     /// Lists the batches with these names or IDs, or all if there are none.
     List(Vec<String>),
+    /// Lists the batches that have uncollected results on the agents with these IDs.
+    Uncollected(Vec<String>),
     /// Adds a batch.
     Submit(Box<Submission>),
     /// Concerns one batch.
@@ -167,7 +169,7 @@ pub type Answer = Result<Reply, Refusal>;
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
 pub enum Reply {
-    /// For [`Request::List`].
+    /// For [`Request::List`] and [`Request::Uncollected`].
     Batches(Vec<BatchStatus>),
     /// For [`BatchRequest::Commands`].
     Commands(Vec<CommandStatus>),

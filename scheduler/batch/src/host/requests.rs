@@ -17,6 +17,7 @@ impl Host {
     pub(super) fn serve(&mut self, request: Request, rights: &Rights) -> Answer {
         let (id, request) = match request {
             Request::List(names) => return Ok(self.list(&names, rights)),
+            Request::Uncollected(agents) => return Ok(self.uncollected(&agents, rights)),
             Request::Submit(submission) => {
                 let id = submission.id;
                 self.submit(*submission, rights)?;
@@ -76,6 +77,19 @@ impl Host {
         Reply::Batches(found.into_iter().map(|it| self.status(it)).collect())
     }
 
+    fn uncollected(&self, agents: &[String], rights: &Rights) -> Reply {
+        let is_there = |batch: &Batch| {
+            let mut counts = agents
+                .iter()
+                .filter_map(|it| batch.results.by_agent.get(it));
+            counts.any(|it| *it > 0)
+        };
+        let found = (self.batches.values()).filter(|it| {
+            !it.header.is_collected && is_there(it) && rights.may_view(&it.header.name)
+        });
+        Reply::Batches(found.map(|it| self.status(it)).collect())
+    }
+
     /// Iterates over the batches that have this ID, or this name with or without their groups.
     fn called(&self, text: &str) -> impl Iterator<Item = BatchId> {
         let namesakes = self.names.get(last_part(text)).into_iter().flatten();
@@ -99,7 +113,6 @@ impl Host {
                 }
                 batch.commands.fail(number - 1, CANCELLED);
             }
-
             Cancellation::One(number) => {
                 return Err(Refusal::Invalid(format!(
                     "'{}' has no command {number}",
@@ -134,7 +147,7 @@ impl Host {
 
     fn collected(&mut self, id: BatchId, report: &Collected) -> Result<(), Refusal> {
         let batch = self.edit(id).ok_or(Refusal::Unknown)?;
-        batch.header.is_collected |= report.is_complete && batch.header.ended.is_some();
+        batch.header.is_collected = report.is_complete && batch.header.ended.is_some();
         for task in report.missing.iter().filter_map(|it| TaskName::parse(it)) {
             // A later task may have made the result again.
             if let Some(index) = batch.commands.index(task.command)

@@ -59,7 +59,11 @@ impl Host {
             .by_agent
             .iter()
             .filter(|it| self.agents.is_away(it.0));
-        let lost = away.map(|it| it.1).sum::<usize>() + batch.results.removed.len();
+        let lost = if batch.header.is_collected {
+            0
+        } else {
+            away.map(|it| it.1).sum::<usize>() + batch.results.removed.len()
+        };
         let cancelled = if batch.header.stop.is_some() {
             progress.waiting
         } else {
@@ -106,6 +110,7 @@ impl Host {
                 .is_some_and(|it| self.agents.is_away(&it.0))
         };
         match result.map(|it| it.finished) {
+            Some(true) if batch.header.is_collected => State::Done,
             Some(true) if batch.results.removed.contains(&index) || is_away() => State::Lost,
             Some(true) => State::Done,
             Some(false) => State::Failed,

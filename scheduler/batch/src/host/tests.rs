@@ -346,6 +346,33 @@ fn a_result_is_lost_with_its_sandbox_or_its_agent_and_a_retry_makes_it_again() {
 }
 
 #[test]
+fn a_collected_result_is_lost_only_once_somebody_lacks_it() {
+    let mut site = Site::with(&[(2, 1)]);
+    let tasks = site.offer(2);
+    site.end(&tasks, TaskState::TaskFinished);
+    site.list(Some(0));
+    let uncollected = |site: &mut Site| match site.ask(Request::Uncollected(vec!["a".to_owned()])) {
+        Ok(Reply::Batches(batches)) => batches.len(),
+        other => panic!("{other:?}"),
+    };
+    let report = |is_complete| {
+        BatchRequest::Collected(Collected {
+            is_complete,
+            ..Collected::default()
+        })
+    };
+    assert_eq!(uncollected(&mut site), 1);
+    site.change(0, report(true));
+    assert_eq!(uncollected(&mut site), 0);
+
+    site.list(None);
+    assert_eq!(site.status(0).state, State::Done);
+    let retry = Request::Batch(BatchId(0), BatchRequest::Retry(None));
+    assert!(site.ask(retry).is_err());
+    assert_eq!(site.change(0, report(false)).counts.lost, 2);
+}
+
+#[test]
 fn agents_keep_results_until_the_batch_expires_and_nothing_of_it_stays() {
     let mut site = Site::with(&[(1, 1)]);
     let tasks = site.offer(1);

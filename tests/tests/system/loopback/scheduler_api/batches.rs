@@ -236,3 +236,32 @@ fn a_batch_has_a_page_a_table_of_inputs_and_a_name_of_its_own() {
         &["large"],
     );
 }
+
+#[test]
+fn results_are_not_given_up_or_replaced_unawares() {
+    let site = ServiceCluster::start(28700);
+    let night = |numbers: &str| {
+        format!(
+            "mesos run --detach --name=night --array={numbers} --collect=result 'echo {{}} > result'
+            mesos wait night"
+        )
+    };
+    check(&site, &night("1-2"), 0, &[]);
+    let drain = "mesos drain --gone 127.0.0.1";
+    check(&site, drain, 1, &["Uncollected results of night", "--yes"]);
+    let script = format!(
+        "mesos logs night --output=out; mesos remove night; {}
+        mesos run --detach --name=day true; mesos logs day --output=out --follow; mesos logs night --output=out
+        echo now $(cat out/*.files/result) before $(cat out/earlier-*/*.files/result) of $(cut -f2 out/commands.tsv)",
+        night("7")
+    );
+    let texts = ["now 7 before 1 2 of name day-1 night-1"];
+    check(&site, &script, 0, &texts);
+
+    let typo = "mesos logs day --output=typo --collect=rsult";
+    for _ in 0..2 {
+        check(&site, typo, 1, &["has found nothing of day-1"]);
+    }
+    let keep = "mesos run --detach --name=a --keep=30 true";
+    check(&site, keep, 1, &["as in 30d"]);
+}

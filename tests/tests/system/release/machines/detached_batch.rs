@@ -133,12 +133,11 @@ fn one_retry_makes_the_results_of_lost_machines_again() {
         .for_each(|it| _ = machines[*it].run("touch /srv/batch/go"));
 
     let laptop = &machines[LAPTOP];
-    laptop.wait_until("mesos status night | grep '18 done'");
+    laptop
+        .wait_until("mesos status night | grep '20 done, 0 running, 0 waiting, 0 failed, 20 lost'");
     for lost in [leader, AGENT] {
         machines[survivors[0]].wait_until(&format!("mesos machines remove --yes 10.0.0.{lost}"));
     }
-    laptop
-        .wait_until("mesos status night | grep '20 done, 0 running, 0 waiting, 0 failed, 20 lost'");
     assert_refused(
         laptop,
         "mesos logs night --output=out --keep-order",

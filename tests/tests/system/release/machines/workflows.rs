@@ -73,11 +73,11 @@ fn snakemake_and_dask_run_in_a_members_own_folder() {
     server.wait_until("runuser -l asmith -c 'mesos status && mesos run true'");
     let refusal = as_ann(server, "echo true | mesos submit --user=asmith -", false);
     assert!(
-        refusal.contains("mesos logins unix-user ann asmith"),
+        refusal.contains("mesos logins unix-user teams/lab/ann asmith"),
         "{refusal}"
     );
-    assert_refused(server, "mesos logins unix-user ann root", "root");
-    server.run("mesos logins unix-user ann asmith");
+    assert_refused(server, "mesos logins unix-user teams/lab/ann root", "root");
+    server.run("mesos logins unix-user teams/lab/ann asmith");
     server.wait_until(
         "runuser -l asmith -c 'mesos wait $(echo true | mesos submit --user=asmith -)'",
     );
