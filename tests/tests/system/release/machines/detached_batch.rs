@@ -135,9 +135,7 @@ fn one_retry_makes_the_results_of_lost_machines_again() {
     let laptop = &machines[LAPTOP];
     laptop
         .wait_until("mesos status night | grep '20 done, 0 running, 0 waiting, 0 failed, 20 lost'");
-    for lost in [leader, AGENT] {
-        machines[survivors[0]].wait_until(&format!("mesos machines remove --yes 10.0.0.{lost}"));
-    }
+    machines[survivors[0]].wait_until(&format!("mesos machines remove 10.0.0.{AGENT}"));
     assert_refused(
         laptop,
         "mesos logs night --output=out --keep-order",
