@@ -60,84 +60,49 @@
 //! | `tls`, by default | encrypted connections. Needs a C compiler |
 //! | `simulator` | a [`World`] with simulated sockets and time |
 //!
-//! # Layers
-//!
-//! | layer | modules |
-//! | --- | --- |
-//! | extensions, which add methods to the types below | `reply`, `supervisor`, `wait`, `http` |
-//! | actors | `actor`, `context`, `handle`, `address`, `host`, `family`, `request` |
-//! | nodes | `node`, `mailbox`, `links`, `peer`, `server`, `refusal`, `network`, `filter` |
-//! | the machine, or its simulation | `world`, `platform`, `tls`, `system`, `metrics`, `limits`, `open_files`, `sync` |
-//!
-//! A module imports from its own layer and those below, with few exceptions: nodes and declarations hold the state of
-//! `http`, nodes fail requests, and `world` and `system` name a filter and a node in their signatures. `observe` stands
-//! beside the layers. They write to the few records that `observe.rs` exports, and its endpoints read them all.
-//!
-//! # The way of a message
-//!
-//! `server.rs` accepts a connection. `server/connection.rs` reads messages from it, with the wire's
-//! `libprocess/reader.rs`, and `node/sending.rs` puts them into the receiver's `mailbox.rs`. `host.rs` calls the
-//! handler that `actor.rs` has kept.
-//!
-//! A message to another node goes from `node/sending.rs` to `peer/sending.rs`. Between two of our nodes, one connection
-//! serves both ways, and `peer/reader.rs` reads it.
+//! The crate's `README.md` leads through its layers, and follows a message from the socket to its handler.
 
-mod actor;
-mod address;
-mod context;
-mod family;
-mod filter;
+// Rustdoc lists the methods of `Node` in the order of these modules, so those for authors come first.
+mod start;
+
+mod actors;
 mod former_paths;
-mod handle;
-mod host;
 #[cfg(feature = "http")]
 pub mod http;
-pub mod limits;
-mod links;
-mod mailbox;
-pub mod metrics;
-mod network;
-mod node;
+mod machine;
 mod observe;
-pub mod open_files;
-mod peer;
-mod platform;
-mod refusal;
-mod reply;
-mod request;
+mod remote;
 mod server;
-mod supervisor;
-mod sync;
-pub mod system;
 #[cfg_attr(not(feature = "tls"), path = "tls/absent.rs")]
 pub mod tls;
-mod wait;
-mod world;
 
-pub use actor::{Actor, Declaration};
-pub use address::{Accepts, Address};
-pub use context::{Context, Timer};
-pub use filter::{Mail, MessageFilter, Pattern, Rule, Rules};
+pub use actors::actor::{Actor, Declaration};
+pub use actors::address::{Accepts, Address};
+pub use actors::context::{Context, Timer};
+pub use actors::filter::{Mail, MessageFilter, Pattern, Rule, Rules};
+pub use actors::handle::Handle;
+pub use actors::hooks::mark::Causes;
+pub use actors::links::ExitReason;
+pub use actors::mailbox::Queued;
+pub use actors::node::{Node, Placement, SpawnError, run};
+pub use actors::refusal::{Refusal, Refused};
+pub use actors::reply::Reply;
+pub use actors::request::{AskError, Request};
+pub use actors::supervisor::{Restarts, Supervised};
 #[doc(hidden)]
 pub use former_paths::*;
-pub use handle::Handle;
-pub use limits::Limits;
-pub use links::ExitReason;
-pub use mailbox::Queued;
-pub use node::{Node, NodeConfig, NodeError, Placement, SpawnError, run};
+pub use machine::limits::{self, Limits};
+pub use machine::socket::Socket;
+pub use machine::world::World;
+pub use machine::{metrics, open_files};
 #[cfg(feature = "http")]
 pub use observe::{TRACE_REPORT, Trace, publish_version};
-pub use observe::{inspect, mark::Causes};
-pub use refusal::{Refusal, Refused};
-pub use reply::Reply;
-pub use request::{AskError, Request};
+pub use observe::{inspect, system};
 pub use runtime_core::{
     ActorId, Codec, DecodeError, EncodeError, Env, LocalMessage, Message, MessageSet,
     MessageVisitor, ParsePidError, Pid, Serde, Time, local_message, message, message_set, recordio,
     units,
 };
-pub use server::Start;
-pub use supervisor::{Restarts, Supervised};
+pub use start::{NodeConfig, NodeError, Start};
 pub use tokio::time::Instant;
 pub use uuid::Uuid;
-pub use world::{Socket, World};

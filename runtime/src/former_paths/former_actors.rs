@@ -6,51 +6,52 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use crate::limits::Limits;
-use crate::metrics::registry::{Registry, Unpublished};
-use crate::node::{Node, Ports};
-use crate::observe::Recorder;
-use crate::platform::{Machine, Platform};
-use crate::server::{Scope, Start};
-use crate::world::Listener;
+use crate::actors::hooks::Recorder;
+use crate::actors::node::{Node, Ports};
+use crate::machine::limits::Limits;
+use crate::machine::metrics::registry::{Registry, Unpublished};
+use crate::machine::platform::{Machine, Platform};
+use crate::machine::socket::Listener;
+use crate::server::Scope;
+use crate::start::Start;
 
 pub mod inspect {
-    pub use crate::mailbox::{Declared, Mailbox, Queued};
-    pub use crate::observe::inspect::Dropped;
-    pub use crate::observe::{
+    pub use crate::actors::mailbox::{Declared, Mailbox, Queued};
+    pub use crate::actors::records::{
         Activity, Drops, Flow, Flows, Handled, Kind, Pending, Place, Reason, Slowest, Waiting,
         name_of,
     };
-    pub use crate::peer::{PeerView, Peers};
+    pub use crate::observe::inspect::Dropped;
+    pub use crate::remote::{PeerView, Peers};
 }
 
 pub mod mark {
-    pub use crate::observe::mark::{Causes, Mark, Sampler, current, replace, within};
+    pub use crate::actors::hooks::mark::{Causes, Mark, Sampler, current, replace, within};
 }
 
 pub mod metrics {
-    pub use crate::metrics::registry::{Counter, Registry};
+    pub use crate::machine::metrics::registry::{Counter, Registry};
 }
 
 pub mod platform {
-    pub use crate::platform::{IoFuture, Machine, Platform, Transport};
+    pub use crate::machine::platform::{IoFuture, Machine, Platform, Transport};
 }
 
 pub mod server {
-    pub use crate::server::accept;
-    pub use crate::server::bodies::{Bodies, Held};
-    pub use crate::server::connection::{
+    pub use crate::remote::bodies::{Bodies, Held};
+    pub use crate::remote::incoming::{
         BAD_SENDER, Connection, LINGER_TIME, deliver, sender, wait_for_room,
     };
-    pub use crate::server::places::Place;
+    pub use crate::remote::listener::accept;
+    pub use crate::remote::places::Place;
 }
 
 pub mod sync {
-    pub use crate::sync::{lock, read, write};
+    pub use crate::machine::sync::{lock, read, write};
 }
 
 pub mod trace {
-    pub use crate::observe::{Handling, Notes, Recorder};
+    pub use crate::actors::hooks::{Handling, Notes, Recorder};
 }
 
 /// The configuration of a node that takes nothing but plain messages.
@@ -80,7 +81,7 @@ impl Start for NodeConfig {
 
     fn start(mut self) -> io::Result<Node> {
         let listener = Machine::listen(self.address)?;
-        self.address = crate::server::reachable(listener.local_addr()?);
+        self.address = crate::start::reachable(listener.local_addr()?);
         let node = Node::new(self, &Unpublished, None);
         crate::server::serve(&node, Listener::Real(listener), 0, Scope::Messages)?;
         Ok(node)
@@ -100,10 +101,10 @@ impl Node {
             recorder,
             connections_setting: config.connections_setting,
         };
-        let settings = crate::node::NodeConfig {
+        let settings = crate::start::NodeConfig {
             require_peer_address_match: config.require_peer_address_match,
             limits: config.limits,
-            ..crate::node::NodeConfig::new(config.address)
+            ..crate::start::NodeConfig::new(config.address)
         };
         Self::create(settings, config.address, Some(ports))
     }

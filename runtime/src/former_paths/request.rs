@@ -6,9 +6,9 @@ use runtime_core::Pid;
 use runtime_core::units::DurationText;
 use thiserror::Error;
 
-use crate::actor::Actor;
-use crate::context::Context;
-use crate::request::{AskError, Request};
+use crate::actors::actor::Actor;
+use crate::actors::context::Context;
+use crate::actors::request::{AskError, Request};
 
 /// The error of [`Context::request`]. See [`AskError`].
 #[derive(Debug, Clone, PartialEq, Eq, Error)]

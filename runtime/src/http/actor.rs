@@ -3,9 +3,10 @@
 use runtime_core::{Codec, Message, Pid};
 
 use super::{Help, Method, Published, Request, Responder, Response, StreamHead, StreamWriter};
-use crate::actor::{Actor, Declaration};
-use crate::context::{Call, Context};
-use crate::reply::Respond;
+use crate::actors::actor::{Actor, Declaration};
+use crate::actors::context::{Call, Context};
+use crate::actors::hooks::{CheckSenders as _, ServeRequests};
+use crate::actors::reply::Respond;
 
 /// The name of the sender of a request that came as plain JSON.
 const HTTP_CLIENT: &str = "http-client";
@@ -33,7 +34,8 @@ impl<A: Actor> Declaration<A> {
         + Sync
         + 'static,
     ) {
-        self.endpoints
+        self.attached
+            .endpoints
             .declare(path, help, move |request, responder| {
                 let handler = handler.clone();
                 let call: Call<A> =
@@ -41,9 +43,10 @@ impl<A: Actor> Declaration<A> {
                 Box::new(call)
             });
     }
+}
 
-    /// Serves the handler of a request to clients that are no actors.
-    pub(crate) fn json_endpoint<R: crate::request::Request>(
+impl<A: Actor> ServeRequests<A> for Declaration<A> {
+    fn serve_request<R: crate::actors::request::Request>(
         &mut self,
         help: &'static str,
         handler: impl Fn(&mut A, &Pid, R, Respond<R::Response>, &mut Context<'_, A>)
@@ -93,7 +96,11 @@ fn write_json(message: &impl Message) -> Response {
 impl<A: Actor> Context<'_, A> {
     /// Serves `path` below this actor's id on an HTTP thread, without an event for the actor.
     pub fn publish(&self, path: &str, published: Published) {
-        self.mailbox().declared.endpoints.publish(path, published);
+        self.mailbox()
+            .declared
+            .attached
+            .endpoints
+            .publish(path, published);
     }
 
     /// Responds to a request with a stream of records. `closed` is called if the client leaves

@@ -8,12 +8,12 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, Weak};
 use std::task::{Context, Poll};
 
-use crate::sync::lock;
+use crate::machine::sync::lock;
 use bytes::Bytes;
 use futures_core::Stream;
 use tracing::warn;
 
-use crate::metrics::{Counter, Metrics};
+use crate::machine::metrics::{Counter, Metrics};
 
 /// Size from which a body is counted, and of the parts in which it is sent.
 pub(super) const LARGE_BYTES: usize = 256 << 10;

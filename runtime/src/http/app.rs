@@ -6,12 +6,11 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::observe::{Mark, mark};
-use crate::server::Scope;
-use crate::server::connection::{self, BAD_SENDER, LINGER_TIME};
-use crate::sync::read;
+use crate::actors::hooks::{CheckSenders as _, Mark, mark};
+use crate::machine::socket::Socket;
+use crate::machine::sync::read;
+use crate::remote::incoming::{self, BAD_SENDER, LINGER_TIME};
 use crate::tls::PeerCertificate;
-use crate::world::Socket;
 use actix_http::encoding::Encoder;
 use actix_http::{ContentEncoding, KeepAlive};
 use actix_service::{IntoServiceFactory as _, Service as _, ServiceFactory as _};
@@ -27,6 +26,7 @@ use tokio::sync::oneshot;
 use tokio_util::io::ReaderStream;
 use tracing::debug;
 
+use crate::actors::node::Node;
 use crate::http::access::Access;
 use crate::http::answers::LARGE_BYTES;
 use crate::http::body;
@@ -38,7 +38,6 @@ use crate::http::request::{Method, Request};
 use crate::http::response::{Body, Responder, Response};
 use crate::http::site::{Target, route};
 use crate::http::upload::{self, Upload};
-use crate::node::Node;
 
 /// Size from which responses are compressed.
 const GZIP_BYTES: u64 = 1024;
@@ -48,26 +47,13 @@ const ADMISSION_INTERVAL: Duration = Duration::from_secs(1);
 
 type Connection = Pin<Box<dyn Future<Output = ()>>>;
 
-impl Scope {
-    fn contains(self, path: &str) -> bool {
-        match self {
-            Self::All => true,
-            Self::Only(paths) => percent::decode(path).is_ok_and(|path| paths.contains(&&*path)),
-            Self::Messages => false,
-        }
-    }
-}
-
 /// The actix-web service of one thread, shared by its connections.
 #[derive(Clone)]
 pub(crate) struct App(Rc<dyn Fn(Gate, Option<SocketAddr>) -> Connection>);
 
 impl App {
-    /// Creates the service. Returns `None` if there is nothing to serve, or actix-web refuses.
-    pub(crate) async fn new(node: &Node, scope: Scope) -> Option<Self> {
-        if let Scope::Messages = scope {
-            return None;
-        }
+    /// Creates the service. With `only`, it serves no other paths. Returns `None` if actix-web refuses.
+    pub(crate) async fn new(node: &Node, only: Option<&'static [&'static str]>) -> Option<Self> {
         let limits = node.limits();
         let owner = node.clone();
         let handle = move |request: HttpRequest, payload: web::Payload| {
@@ -75,7 +61,10 @@ impl App {
             async move {
                 let exchange = request.conn_data::<Rc<Exchange>>().cloned();
                 let exchange = exchange.unwrap_or_default();
-                let response = match scope.contains(request.path()) {
+                let is_among = |paths: &[&str]| {
+                    percent::decode(request.path()).is_ok_and(|path| paths.contains(&&*path))
+                };
+                let response = match only.is_none_or(is_among) {
                     true => respond(&node, &request, payload, &exchange).await,
                     false => Response::not_found(),
                 };
@@ -156,14 +145,20 @@ async fn respond(
     if let Some(response) = message(node, &request, exchange).await {
         return response;
     }
-    if let Some(response) = node.inner.http.site.intercepted(&request) {
+    if let Some(response) = node.inner.attached.http.site.intercepted(&request) {
         return response;
     }
     let path = request.target.split('?').next().unwrap_or_default();
-    let delegate = node.inner.http.delegate.as_ref();
-    let target = route(&node.inner.http.site, node, delegate, path);
+    let delegate = node.inner.attached.http.delegate.as_ref();
+    let target = route(&node.inner.attached.http.site, node, delegate, path);
     let (access, endpoint) = (target.access(request.method()), target.endpoint());
-    match node.inner.http.site.admit((access, &endpoint), &request) {
+    match node
+        .inner
+        .attached
+        .http
+        .site
+        .admit((access, &endpoint), &request)
+    {
         Ok(principal) => request.principal = principal,
         Err(refusal) => return refusal,
     }
@@ -196,7 +191,13 @@ async fn withdrawal(
 ) -> Response {
     loop {
         tokio::time::sleep(ADMISSION_INTERVAL).await;
-        if let Err(refusal) = node.inner.http.site.admit((access, &endpoint), &request) {
+        if let Err(refusal) = node
+            .inner
+            .attached
+            .http
+            .site
+            .admit((access, &endpoint), &request)
+        {
             return refusal;
         }
     }
@@ -204,7 +205,7 @@ async fn withdrawal(
 
 /// Has the endpoint of an admitted request respond.
 async fn serve(node: &Node, target: Target, mut request: Request) -> Response {
-    if let Some(preparation) = node.inner.http.site.preparation(&target) {
+    if let Some(preparation) = node.inner.attached.http.site.preparation(&target) {
         preparation.await;
     }
     let cause = request.header("traceparent").and_then(Mark::parse);
@@ -245,14 +246,18 @@ async fn serve(node: &Node, target: Target, mut request: Request) -> Response {
 
 /// Returns the refusal of a request that comes from a foreign web page, or the answer to a preflight.
 fn check_origin(node: &Node, request: &Request) -> Option<Response> {
-    let settings = read(&node.inner.http.settings);
-    origin::refusal(request, node.inner.http.hostname.as_deref(), &settings)
-        .or_else(|| settings.allowed_origins.preflight(request))
+    let settings = read(&node.inner.attached.http.settings);
+    origin::refusal(
+        request,
+        node.inner.attached.http.hostname.as_deref(),
+        &settings,
+    )
+    .or_else(|| settings.allowed_origins.preflight(request))
 }
 
 fn responder(node: &Node, request: &Request) -> (Responder, oneshot::Receiver<Response>) {
     let held = node.bodies().hold();
-    Responder::new(request.peer, &node.inner.http.streams, held)
+    Responder::new(request.peer, &node.inner.attached.http.streams, held)
 }
 
 async fn await_response(response: oneshot::Receiver<Response>) -> Response {
@@ -294,13 +299,13 @@ async fn message(node: &Node, request: &Request, exchange: &Exchange) -> Option<
     if let Err(reason) = node.check_message(exchange.certificate.as_deref(), &message) {
         return Some(Response::text(403, reason));
     }
-    let Some(sender) = connection::sender(node, &message.from, peer).await else {
+    let Some(sender) = incoming::sender(node, &message.from, peer).await else {
         return Some(Response::text(400, BAD_SENDER));
     };
-    let Some(mailbox) = connection::deliver(node, sender, message, peer.ip()) else {
+    let Some(mailbox) = incoming::deliver(node, sender, message, peer.ip()) else {
         return Some(Response::not_found());
     };
-    connection::wait_for_room(node, &mailbox).await;
+    incoming::wait_for_room(node, &mailbox).await;
     Some(Response::empty(202))
 }
 
@@ -316,13 +321,14 @@ async fn write(
     if let Body::Chunks(chunks) = &mut response.body {
         match node
             .inner
+            .attached
             .http
             .readers
             .admit(request.peer.map(|peer| peer.ip()))
         {
             Ok(permit) => {
                 read_permit = Some(permit);
-                node.inner.http.readers.start_writing(node, chunks);
+                node.inner.attached.http.readers.start_writing(node, chunks);
             }
             Err(refusal) => response = refusal,
         }
@@ -336,7 +342,8 @@ async fn write(
     if let Some(callback) = jsonp {
         response = response.into_script(callback);
     }
-    let response = (read(&node.inner.http.settings).allowed_origins).share(&request, response);
+    let response =
+        (read(&node.inner.attached.http.settings).allowed_origins).share(&request, response);
     let status = StatusCode::from_u16(response.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let mut builder = HttpResponse::build(status);
     for (name, value) in response.headers {
@@ -355,8 +362,8 @@ async fn write(
     let mut answer = match response.body {
         Body::Full(bytes) if bytes.len() >= LARGE_BYTES => {
             let length = bytes.len() as u64;
-            let max_bytes = read(&node.inner.http.settings).max_answer_bytes;
-            let parts = node.inner.http.answers.add(bytes, max_bytes);
+            let max_bytes = read(&node.inner.attached.http.settings).max_answer_bytes;
+            let parts = node.inner.attached.http.answers.add(bytes, max_bytes);
             builder.body(SizedStream::<_>::new(length, parts))
         }
         Body::Full(bytes) => builder.body(bytes),

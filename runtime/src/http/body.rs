@@ -3,14 +3,14 @@
 use std::io::{self, Write as _};
 use std::pin::pin;
 
-use crate::server::bodies::Held;
+use crate::remote::bodies::Held;
 use bytes::{Bytes, BytesMut};
 use flate2::write::MultiGzDecoder;
 use futures_core::Stream;
 use tokio::time::timeout;
 
+use crate::actors::node::Node;
 use crate::http::response::Response;
-use crate::node::Node;
 
 /// Size from which compressed bodies are inflated on a blocking thread.
 const INFLATE_BLOCKING_BYTES: usize = 64 << 10;

@@ -3,7 +3,7 @@
 use std::any::Any;
 use std::sync::{Arc, RwLock};
 
-use crate::sync::{read, write};
+use crate::machine::sync::{read, write};
 
 use crate::http::published::{Help, Published};
 use crate::http::request::Request;

@@ -23,10 +23,10 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
 use tokio_util::io::poll_read_buf;
 
-use crate::metrics::{Counter, Metrics};
-use crate::node::Node;
+use crate::actors::node::Node;
+use crate::machine::metrics::{Counter, Metrics};
+use crate::machine::socket::Socket;
 use crate::tls::PeerCertificate;
-use crate::world::Socket;
 
 /// Number of bytes to read ahead while a request waits for its response.
 const READ_AHEAD_BYTES: usize = 4 << 10;
@@ -236,7 +236,13 @@ impl Gate {
             return Poll::Pending;
         }
         ready!(self.head_timeout.poll(self.node.limits().head_time, cx));
-        self.node.inner.http.slow_clients.slow_head.increment();
+        self.node
+            .inner
+            .attached
+            .http
+            .slow_clients
+            .slow_head
+            .increment();
         let text = "a request's head did not arrive in time";
         Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, text)))
     }
@@ -252,7 +258,13 @@ impl Gate {
             return result;
         }
         ready!(self.write_timeout.poll(self.node.limits().write_time, cx));
-        self.node.inner.http.slow_clients.slow_reader.increment();
+        self.node
+            .inner
+            .attached
+            .http
+            .slow_clients
+            .slow_reader
+            .increment();
         let text = "the client does not read its response";
         Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, text)))
     }

@@ -8,7 +8,6 @@ mod app;
 mod body;
 mod chunks;
 mod cors;
-mod domain_socket;
 mod endpoints;
 mod gate;
 mod node;

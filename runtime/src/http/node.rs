@@ -10,10 +10,10 @@ use super::readers::Readers;
 use super::site::{Diversion, Site};
 use super::stream::Streams;
 use super::{Access, Published, Request, Response, Settings};
-use crate::metrics::Metrics;
-use crate::node::{Node, NodeConfig};
-use crate::observe::Tracer;
-use crate::sync::write;
+use crate::actors::node::Node;
+use crate::machine::limits::Limits;
+use crate::machine::metrics::Metrics;
+use crate::machine::sync::write;
 
 pub(crate) struct HttpState {
     /// The actor that paths without an actor's name belong to.
@@ -21,7 +21,6 @@ pub(crate) struct HttpState {
     pub(super) hostname: Option<String>,
     pub(crate) site: Site,
     pub(super) settings: RwLock<Settings>,
-    pub(crate) tracer: Arc<Tracer>,
     pub(super) streams: Arc<Streams>,
     pub(super) answers: Arc<Answers>,
     pub(super) slow_clients: SlowClients,
@@ -29,19 +28,18 @@ pub(crate) struct HttpState {
 }
 
 impl HttpState {
-    pub(crate) fn new(config: &NodeConfig, metrics: &Metrics) -> Self {
-        if config.world.has_threads() {
-            metrics.pull_gauge("runtime/log_lines_dropped", || {
-                daemon_logging::dropped_lines() as f64
-            });
-        }
+    pub(crate) fn new(
+        delegate: Option<ActorId>,
+        hostname: Option<String>,
+        limits: &Limits,
+        metrics: &Metrics,
+    ) -> Self {
         Self {
-            delegate: config.delegate.clone(),
-            hostname: config.hostname.clone(),
+            delegate,
+            hostname,
             site: Site::default(),
             settings: RwLock::default(),
-            tracer: Tracer::new(metrics),
-            streams: Streams::new(&config.limits, metrics),
+            streams: Streams::new(limits, metrics),
             answers: Answers::new(metrics),
             slow_clients: SlowClients::new(metrics),
             readers: Readers::new(metrics),
@@ -49,10 +47,11 @@ impl HttpState {
     }
 }
 
+/// # Plumbing: HTTP
 impl Node {
     /// Replaces the settings of the HTTP server.
     pub fn configure_http(&self, settings: Settings) {
-        *write(&self.inner.http.settings) = settings;
+        *write(&self.inner.attached.http.settings) = settings;
     }
 
     /// Calls `interceptor` for each HTTP request except messages. If it returns a response, the
@@ -61,13 +60,17 @@ impl Node {
         &self,
         interceptor: impl Fn(&Request) -> Option<Response> + Send + Sync + 'static,
     ) {
-        self.inner.http.site.intercept(Arc::new(interceptor));
+        self.inner
+            .attached
+            .http
+            .site
+            .intercept(Arc::new(interceptor));
     }
 
     /// Gives an endpoint all requests whose paths `takes` selects, also those for actors and for built-in endpoints. That
     /// makes the node a reverse proxy. Its [guard](Self::guard) knows the endpoint by `name`.
     pub fn divert(&self, name: &'static str, takes: fn(&str) -> bool, published: Published) {
-        *write(&self.inner.http.site.diversion) = Some(Diversion {
+        *write(&self.inner.attached.http.site.diversion) = Some(Diversion {
             name,
             takes,
             published,
@@ -81,7 +84,11 @@ impl Node {
         F: Future<Output = ()> + Send + 'static,
     {
         let boxed = move |endpoint: &str| prepare(endpoint).map(|it| Box::pin(it) as _);
-        self.inner.http.site.set_preparation(Arc::new(boxed));
+        self.inner
+            .attached
+            .http
+            .site
+            .set_preparation(Arc::new(boxed));
     }
 
     /// Lets `guard` decide about each HTTP request except messages. It gets the name of the endpoint, such as
@@ -95,14 +102,14 @@ impl Node {
         + Sync
         + 'static,
     ) {
-        self.inner.http.site.set_guard(Arc::new(guard));
+        self.inner.attached.http.site.set_guard(Arc::new(guard));
     }
 
     /// Removes the published endpoints, which refer back to the node.
     pub(crate) fn remove_endpoints(&self) {
-        self.inner.http.site.clear();
+        self.inner.attached.http.site.clear();
         for mailbox in self.mailboxes() {
-            write(&mailbox.declared.endpoints.published).clear();
+            write(&mailbox.declared.attached.endpoints.published).clear();
         }
     }
 }

@@ -8,15 +8,15 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::task::{Context, Poll, ready};
 
-use crate::sync::lock;
+use crate::machine::sync::lock;
 use actix_rt::ArbiterHandle;
 use bytes::Bytes;
 use futures_core::Stream;
 
+use crate::actors::node::Node;
 use crate::http::chunks::{CHUNK_BYTES, Chunks};
 use crate::http::response::{Responder, Response};
-use crate::metrics::{Counter, Metrics};
-use crate::node::Node;
+use crate::machine::metrics::{Counter, Metrics};
 
 /// Maximum number of responses that are computed or written in chunks for one address at a time.
 const MAX_READS_PER_CLIENT: usize = 100;
@@ -25,6 +25,7 @@ const THREADS: usize = 2;
 /// Their niceness. When cores are scarce, each gets a third of the time of a thread with messages.
 const NICENESS: i32 = 5;
 
+/// # Plumbing: large responses
 impl Node {
     /// Responds with the result of work that grows with the cluster, such as a page of all tasks.
     ///
@@ -35,7 +36,7 @@ impl Node {
         responder: Responder,
         compute: impl FnOnce() -> Response + Send + 'static,
     ) {
-        let readers = &self.inner.http.readers;
+        let readers = &self.inner.attached.http.readers;
         let client = responder.peer().map(|peer| peer.ip());
         let read = match readers.admit(client) {
             Ok(read) => read,

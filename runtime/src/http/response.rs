@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use crate::server::bodies::Held;
+use crate::remote::bodies::Held;
 use bytes::Bytes;
 use serde::Serialize;
 use tokio::sync::oneshot;

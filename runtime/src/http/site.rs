@@ -4,9 +4,9 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, RwLock};
 
-use crate::mailbox::Mailbox;
-use crate::node::Node;
-use crate::sync::{read, write};
+use crate::actors::mailbox::Mailbox;
+use crate::actors::node::Node;
+use crate::machine::sync::{read, write};
 use futures_core::future::BoxFuture;
 use runtime_core::ActorId;
 
@@ -190,7 +190,7 @@ fn within(site: &Site, node: &Node, id: &str, path: &str) -> Option<Target> {
     let Some(mailbox) = node.find(id) else {
         return site.find(id, path);
     };
-    let endpoints = &mailbox.declared.endpoints;
+    let endpoints = &mailbox.declared.attached.endpoints;
     Some(
         match (
             endpoints.find_published(path),

@@ -8,16 +8,16 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker};
 
-use crate::limits::FAIR_SHARE;
-use crate::sync::lock;
+use crate::machine::limits::FAIR_SHARE;
+use crate::machine::sync::lock;
 use bytes::Bytes;
 use futures_core::Stream;
 use thiserror::Error;
 use tokio::sync::watch;
 use tracing::warn;
 
-use crate::limits::Limits;
-use crate::metrics::{Counter, Metrics};
+use crate::machine::limits::Limits;
+use crate::machine::metrics::{Counter, Metrics};
 
 /// Status and headers of an event stream.
 #[derive(Debug, Clone)]

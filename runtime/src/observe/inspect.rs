@@ -2,19 +2,14 @@
 //!
 //! Counts and times are totals since an actor began. The difference of two [`NodeView`]s gives rates.
 
-pub(super) mod activity;
-pub(super) mod drops;
-pub(super) mod flows;
-pub(super) mod waiting;
-
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::drops::Dropped;
+pub use crate::actors::records::drops::Dropped;
 #[cfg(feature = "http")]
 pub use crate::observe::trace::waterfall::{Phase, Row, Share, Span, Waterfall};
-pub use crate::peer::PeerView;
+pub use crate::remote::PeerView;
 
 /// The response of `/__actors__/data`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -8,12 +8,12 @@ mod trace;
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::actors::node::Node;
 use crate::http::{Access, Help, Published, Request, Response};
-use crate::node::Node;
 
 /// Adds the built-in endpoints to a node.
 pub(crate) fn install(node: &Node) {
-    let site = &node.inner.http.site;
+    let site = &node.inner.attached.http.site;
     let here = node.clone();
     site.add(
         "__processes__",
@@ -96,7 +96,7 @@ pub(crate) fn install(node: &Node) {
                 "Load, processors and memory of this machine.",
                 "A flat JSON object.",
             ),
-            |_| Response::json(&crate::system::statistics()),
+            |_| Response::json(&crate::observe::system::statistics()),
         ),
     );
     site.add(
@@ -116,7 +116,7 @@ pub(crate) fn install(node: &Node) {
 /// Serves the daemon's version at `/version`.
 pub fn publish_version(node: &Node, version: impl Serialize) {
     let answer = serde_json::to_value(version).unwrap_or(Value::Null);
-    node.inner.http.site.add(
+    node.inner.attached.http.site.add(
         "version",
         "",
         Published::new(

@@ -4,9 +4,9 @@ mod view;
 
 use serde_json::json;
 
-use crate::filter::Pattern;
+use crate::actors::filter::Pattern;
+use crate::actors::node::Node;
 use crate::http::{Help, Method, Published, Request, Response};
-use crate::node::Node;
 use crate::observe::inspect::Waterfall;
 use crate::observe::trace::tracer::Beginning;
 use crate::observe::trace::{self, export};
@@ -30,7 +30,7 @@ const FILES: &[(&str, &str, &str)] = &[
 
 /// Adds the page and its data to a node.
 pub(crate) fn install(node: &Node) {
-    let site = &node.inner.http.site;
+    let site = &node.inner.attached.http.site;
     let help = Help::new(
         "A live page of this node's actors and traces.",
         "Open `/__actors__/` in a browser.",
@@ -71,7 +71,7 @@ fn file(request: &Request) -> Response {
 }
 
 fn traces(node: &Node, request: &Request) -> Response {
-    let tracer = &node.inner.http.tracer;
+    let tracer = &node.inner.attached.tracer;
     match (request.method(), request.path().strip_prefix("traces/")) {
         (Method::Get | Method::Head, None) => Response::json(&tracer.list()),
         (Method::Get | Method::Head, Some(id)) => waterfall(node, id, request.query("format")),
@@ -86,7 +86,7 @@ fn traces(node: &Node, request: &Request) -> Response {
 }
 
 fn start(node: &Node, request: &Request) -> Result<Response, Response> {
-    let tracer = &node.inner.http.tracer;
+    let tracer = &node.inner.attached.tracer;
     let topics = tracer.list().topics;
     let beginning = match (request.query("topic"), request.query("about")) {
         (None, None) => Beginning::Messages(Pattern::any()),
@@ -105,7 +105,7 @@ fn start(node: &Node, request: &Request) -> Result<Response, Response> {
 }
 
 fn waterfall(node: &Node, id: &str, format: Option<&str>) -> Response {
-    let tracer = &node.inner.http.tracer;
+    let tracer = &node.inner.attached.tracer;
     let trace = u128::from_str_radix(id, 16).ok();
     let subject = trace.and_then(|trace| tracer.subject(trace));
     let events = tracer.events(Some(id));

@@ -18,11 +18,11 @@ pub(crate) mod waterfall;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::node::Node;
-use crate::observe::inspect::drops::Reason;
-use crate::observe::inspect::waiting::Kind;
-use crate::observe::mark::Mark;
-use crate::observe::recorder::{Handling, Recorder};
+use crate::actors::hooks::mark::Mark;
+use crate::actors::hooks::recorder::{Handling, Recorder};
+use crate::actors::node::Node;
+use crate::actors::records::drops::Reason;
+use crate::actors::records::waiting::Kind;
 use rand::Rng as _;
 use runtime_core::Pid;
 use runtime_core::units::parse_duration;

@@ -1,5 +1,7 @@
 //! Stands in for encryption without the feature `tls`. Whatever asks for encryption gets an error.
 
+#[path = "network.rs"]
+mod network;
 #[path = "senders.rs"]
 mod senders;
 
@@ -9,10 +11,10 @@ use std::sync::Arc;
 
 use thiserror::Error;
 
-pub use self::senders::PeerCertificate;
-pub(crate) use self::senders::{MessageGuard, check_sender};
-use crate::metrics::Metrics;
-use crate::world::Socket;
+pub(crate) use self::network::Network;
+use crate::machine::metrics::Metrics;
+pub use crate::machine::platform::PeerCertificate;
+use crate::machine::socket::Socket;
 
 /// The reason why connections can't be encrypted.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -120,10 +122,4 @@ impl Tls {
     }
 
     pub(crate) fn count_plain(&self) {}
-}
-
-impl PeerCertificate {
-    pub(crate) fn of(_: &Socket) -> Option<Self> {
-        None
-    }
 }

@@ -1,26 +1,88 @@
-//! The certificates of peers that send messages.
+//! The check of who sends messages, by their certificates.
 
-use std::net::IpAddr;
+use std::sync::OnceLock;
 
+use runtime_core::Message as _;
 use runtime_core::libprocess::{Incoming, Peer};
+use tracing::warn;
+
+use crate::actors::hooks::CheckSenders;
+use crate::actors::node::Node;
+use crate::actors::request::{NoResponse, is_request};
+use crate::machine::metrics::{Counter, Metrics};
+use crate::machine::platform::PeerCertificate;
+use crate::remote::control::is_control_message;
 
 /// Decides whether the owner of a certificate may send the named message. Returns the reason if not.
-pub(crate) type MessageGuard = dyn Fn(&PeerCertificate, &str) -> Result<(), String> + Send + Sync;
+type MessageGuard = dyn Fn(&PeerCertificate, &str) -> Result<(), String> + Send + Sync;
 
-/// The names in a certificate that a trusted authority has signed.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct PeerCertificate {
-    /// The subject's common name (`CN`), or empty.
-    pub name: String,
-    /// The subject's organizational unit (`OU`), or empty.
-    pub unit: String,
-    /// The IP addresses among its alternative names.
-    pub addresses: Vec<IpAddr>,
+/// The functions by which a node's owner decides about senders.
+pub(super) struct Guards {
+    messages: OnceLock<Box<MessageGuard>>,
+    refused: Counter,
+}
+
+impl Guards {
+    pub(super) fn new(metrics: &Metrics) -> Self {
+        Self {
+            messages: OnceLock::new(),
+            refused: metrics.counter("runtime/messages_refused"),
+        }
+    }
+}
+
+/// # Plumbing: guards for messages
+impl Node {
+    /// Returns whether a message needs a certificate for its sender's address.
+    pub fn requires_sender_certificates(&self) -> bool {
+        matches!(&self.inner.attached.network.tls, Ok(Some(tls)) if tls.requires_sender_certificates())
+    }
+
+    /// Makes all messages of other nodes need a certificate for their sender's address, and lets `guard` decide about
+    /// them. It gets the certificate and the message's name, and returns the reason for a refusal. Only the first
+    /// guard counts. The nodes' own messages about links, refusals and heartbeats need only the certificate.
+    pub fn guard_messages(
+        &self,
+        guard: impl Fn(&PeerCertificate, &str) -> Result<(), String> + Send + Sync + 'static,
+    ) {
+        (self.inner.attached.network.guards.messages).get_or_init(|| Box::new(guard));
+    }
+}
+
+impl CheckSenders for Node {
+    fn verifies_servers(&self) -> bool {
+        matches!(&self.inner.attached.network.tls, Ok(Some(tls)) if tls.verifies_servers())
+    }
+
+    fn checks_senders(&self) -> bool {
+        self.inner.attached.network.guards.messages.get().is_some()
+            || self.requires_sender_certificates()
+    }
+
+    fn check_message(
+        &self,
+        certificate: Option<&PeerCertificate>,
+        message: &Incoming,
+    ) -> Result<(), String> {
+        let is_pinned =
+            matches!(&self.inner.attached.network.tls, Ok(Some(tls)) if tls.is_pinned());
+        if !self.checks_senders() || is_pinned && certificate.is_some() {
+            return Ok(());
+        }
+        let guard = self.inner.attached.network.guards.messages.get();
+        // It stands for a response, and can only end the request whose random name it knows.
+        let ends_request = message.name == NoResponse::NAME && is_request(message.to.as_str());
+        let guard = guard.filter(|_| !is_control_message(&message.name) && !ends_request);
+        check_sender(certificate, message, guard.map(Box::as_ref)).inspect_err(|reason| {
+            self.inner.attached.network.guards.refused.increment();
+            let (from, name) = (message.from.to_string(), &message.name);
+            warn!(from, name, reason, "audit: refused a message");
+        })
+    }
 }
 
 /// Checks that a message came with a certificate for its sender's address, and that `guard` lets it pass.
-pub(crate) fn check_sender(
+fn check_sender(
     certificate: Option<&PeerCertificate>,
     message: &Incoming,
     guard: Option<&MessageGuard>,

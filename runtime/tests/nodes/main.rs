@@ -10,6 +10,7 @@
 
 mod actors;
 mod ends;
+mod layers;
 mod links;
 mod looking;
 mod owners;

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
+use crate::actors::node::Node;
 use crate::http::{Help, Request, Response};
-use crate::node::Node;
 
 struct Topic {
     id: String,
@@ -14,6 +14,7 @@ struct Topic {
 fn topics(node: &Node) -> Vec<Topic> {
     let mut topics: Vec<_> = node
         .inner
+        .attached
         .http
         .site
         .list()
@@ -22,7 +23,7 @@ fn topics(node: &Node) -> Vec<Topic> {
         .collect();
     for mailbox in node.mailboxes() {
         let id = mailbox.pid.id.as_str();
-        let endpoints = mailbox.declared.endpoints.list();
+        let endpoints = mailbox.declared.attached.endpoints.list();
         topics.extend(endpoints.iter().map(|(path, help)| topic(id, path, help)));
         // A request is an endpoint, too.
         let messages = mailbox.declared.messages.iter();

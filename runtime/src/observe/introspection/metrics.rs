@@ -1,8 +1,8 @@
 //! The endpoints that serve a node's metrics.
 
+use crate::actors::node::Node;
 use crate::http::{Help, Published, Request, Response};
-use crate::metrics::Metrics;
-use crate::node::Node;
+use crate::machine::metrics::Metrics;
 
 /// The media type of Prometheus' text format.
 const TEXT_FORMAT: &str = "text/plain; version=0.0.4; charset=utf-8";
@@ -43,6 +43,7 @@ fn add(node: &Node, path: &str, help: Help, respond: fn(&Metrics, &Request) -> R
         here.compute_response(responder, move || respond(&metrics, &request));
     };
     node.inner
+        .attached
         .http
         .site
         .add("metrics", path, Published::later(help, serve));

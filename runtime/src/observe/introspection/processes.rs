@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use crate::mailbox::Mailbox;
-use crate::observe::inspect::activity::Activity;
-use crate::observe::inspect::waiting::Waiting;
+use crate::actors::mailbox::Mailbox;
+use crate::actors::records::activity::Activity;
+use crate::actors::records::waiting::Waiting;
 use serde_json::{Value, json};
 
+use crate::actors::node::Node;
 use crate::http::{Request, Response};
-use crate::node::Node;
 
 /// Maximum number of waiting events to list for one actor.
 const MAX_EVENTS: usize = 1000;
@@ -22,6 +22,7 @@ pub(super) fn processes(node: &Node, request: &Request) -> Response {
     // Clients of Apache Mesos look for processes such as `metrics` and `version` here.
     let mut built_in: Vec<_> = node
         .inner
+        .attached
         .http
         .site
         .list()

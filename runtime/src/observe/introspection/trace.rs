@@ -2,13 +2,13 @@
 
 use serde_json::json;
 
-use crate::filter::Pattern;
+use crate::actors::filter::Pattern;
+use crate::actors::node::Node;
 use crate::http::{Method, Request, Response};
-use crate::node::Node;
 use crate::observe::trace::tracer::{Beginning, MAX_EVENTS};
 
 pub(super) fn trace(node: &Node, request: &Request) -> Response {
-    let tracer = &node.inner.http.tracer;
+    let tracer = &node.inner.attached.tracer;
     let expected = if request.path().is_empty() {
         &[Method::Get, Method::Head][..]
     } else {

@@ -4,11 +4,11 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use crate::mailbox::Mailbox;
-use crate::observe::inspect::activity::Activity;
-use crate::observe::inspect::flows::{Flow, Place};
+use crate::actors::mailbox::Mailbox;
+use crate::actors::records::activity::Activity;
+use crate::actors::records::flows::{Flow, Place};
 
-use crate::node::Node;
+use crate::actors::node::Node;
 use crate::observe::inspect::{
     ActorView, EventView, FlowView, NodeView, Party, WaitKind, WaitView,
 };

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use crate::actor::{Actor, Declaration};
-use crate::context::Context;
-use crate::node::{Node, Placement};
-use crate::observe::inspect::waiting::Kind;
-use crate::observe::mark::{self, Mark};
+use crate::actors::actor::{Actor, Declaration};
+use crate::actors::context::Context;
+use crate::actors::hooks::mark::{self, Mark};
+use crate::actors::node::{Node, Placement};
+use crate::actors::records::waiting::Kind;
 use runtime_core::Pid;
 use serde::{Deserialize, Serialize};
 

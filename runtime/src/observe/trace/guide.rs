@@ -3,12 +3,12 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use crate::actor::Actor;
-use crate::context::Context;
-use crate::node::Node;
-use crate::observe::inspect::waiting::Kind;
-use crate::observe::mark::{self, Causes, Mark};
-use crate::observe::recorder::Notes;
+use crate::actors::actor::Actor;
+use crate::actors::context::Context;
+use crate::actors::hooks::mark::{self, Causes, Mark};
+use crate::actors::hooks::recorder::Notes;
+use crate::actors::node::Node;
+use crate::actors::records::waiting::Kind;
 use runtime_core::Pid;
 
 use super::collector;
@@ -39,7 +39,7 @@ impl<A: Actor> Context<'_, A> {
         let core = &mut *self.core;
         Trace {
             node: &core.node,
-            tracer: &core.node.inner.http.tracer,
+            tracer: &core.node.inner.attached.tracer,
             me: &core.mailbox.pid,
             notes: &mut core.notes,
         }

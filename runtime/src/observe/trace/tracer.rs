@@ -7,15 +7,15 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use crate::observe::mark::{self, Mark, Sampler};
-use crate::sync::lock;
+use crate::actors::hooks::mark::{self, Mark, Sampler};
+use crate::machine::sync::lock;
 use indexmap::IndexMap;
 use runtime_core::Pid;
 use tokio::time::Instant;
 
 use super::event::{self, Subject, TraceEvent, event_id, trace_id};
-use crate::filter::Pattern;
-use crate::metrics::{Counter, Metrics};
+use crate::actors::filter::Pattern;
+use crate::machine::metrics::{Counter, Metrics};
 use crate::observe::inspect::{TraceList, TraceSummary};
 
 /// Maximum number of events that a node keeps. The oldest are dropped.

@@ -1,0 +1,232 @@
+//! Actors, and the declaration of what they receive.
+
+use std::any::Any;
+use std::collections::HashMap;
+
+use runtime_core::{LocalMessage, Message, MessageSet, MessageVisitor, Pid};
+use tracing::warn;
+
+use crate::actors::context::Context;
+use crate::actors::hooks::ActorAttachments;
+use crate::actors::links::ExitReason;
+use crate::actors::mailbox::{Body, Declared};
+use crate::actors::records::Reason;
+
+/// A deterministic state machine that handles one event at a time. It meets the world only
+/// through its [`Context`]: no clock, socket, thread, file, environment variable or random number
+/// of its own.
+///
+/// A panic in any of its methods ends only this actor, with [`ExitReason::Panicked`].
+///
+/// ```
+/// use runtime::{Actor, Context, Declaration, Node, Pid, Placement, World};
+///
+/// #[derive(serde::Serialize, serde::Deserialize)]
+/// struct Add(u64);
+/// runtime::message!(Add = "example.Add");
+///
+/// struct Sum(u64);
+///
+/// impl Actor for Sum {
+///     const KIND: &'static str = "sum";
+///
+///     fn declare(declaration: &mut Declaration<Self>) {
+///         declaration.on("Adds a number.", Self::add);
+///     }
+/// }
+///
+/// impl Sum {
+///     fn add(&mut self, _from: &Pid, Add(number): Add, _context: &mut Context<'_, Self>) {
+///         self.0 += number;
+///     }
+/// }
+///
+/// runtime::run(async {
+///     let node = Node::offline(World::Real);
+///     let sum = node.spawn("sum", Sum(0), Placement::Here).unwrap();
+///     node.send(&node.pid("nobody"), sum.pid(), Add(2));
+///     assert_eq!(sum.ask(|sum, _| sum.0).await, Some(2));
+/// });
+/// ```
+pub trait Actor: Send + Sized + 'static {
+    /// The kind of actor, shown by introspection.
+    const KIND: &'static str;
+
+    /// Declares the messages and HTTP endpoints that the actor handles. The declaration also
+    /// feeds `/help` and `/__processes__`.
+    fn declare(declaration: &mut Declaration<Self>);
+
+    /// Runs before the first event.
+    fn initialize(&mut self, _context: &mut Context<'_, Self>) {}
+
+    /// Runs when no more events wait, or after many events: the place for work that is worth
+    /// doing once for several events, such as publishing a snapshot.
+    fn flush(&mut self, _context: &mut Context<'_, Self>) {}
+
+    /// Runs when a [link](Context::link) has ended. By default, it calls [`exited`](Self::exited).
+    fn exited_with(&mut self, peer: &Pid, _reason: ExitReason, context: &mut Context<'_, Self>) {
+        self.exited(peer, context);
+    }
+
+    /// Like [`exited_with`](Self::exited_with), for actors that don't need the reason.
+    fn exited(&mut self, _peer: &Pid, _context: &mut Context<'_, Self>) {}
+
+    /// Handles the requests of a server that was built on `runtime-actors`.
+    #[doc(hidden)]
+    fn request(&mut self, _request: Box<dyn Any + Send>, _context: &mut Context<'_, Self>) {}
+
+    /// Runs after the last event, unless the actor has panicked.
+    fn finalize(&mut self, _context: &mut Context<'_, Self>) {}
+}
+
+type MessageHandler<A> =
+    Box<dyn Fn(&mut A, &Pid, Body, &mut Context<'_, A>) -> Result<(), Reason> + Send + Sync>;
+
+struct MessageEntry<A: Actor> {
+    help: &'static str,
+    handle: MessageHandler<A>,
+}
+
+/// The messages and endpoints of one type of actor, filled by [`Actor::declare`].
+pub struct Declaration<A: Actor> {
+    messages: HashMap<&'static str, MessageEntry<A>>,
+    pub(crate) attached: ActorAttachments,
+    attachment: Option<Box<dyn Any + Send + Sync>>,
+}
+
+impl<A: Actor> Default for Declaration<A> {
+    fn default() -> Self {
+        Self {
+            messages: HashMap::new(),
+            attached: ActorAttachments::default(),
+            attachment: None,
+        }
+    }
+}
+
+impl<A: Actor> Declaration<A> {
+    /// Asks the actor's type for its declaration. Also returns the part for the mailbox.
+    pub(crate) fn of_actor() -> (Self, Declared) {
+        let mut declaration = Self::default();
+        A::declare(&mut declaration);
+        let messages = declaration.messages.iter();
+        let mut messages: Vec<_> = messages.map(|(name, it)| (*name, it.help)).collect();
+        messages.sort_unstable();
+        let declared = Declared {
+            kind: A::KIND,
+            messages,
+            attached: std::mem::take(&mut declaration.attached),
+            attachment: declaration.attachment.take(),
+        };
+        (declaration, declared)
+    }
+
+    /// Handles messages of type `M`. `help` is a sentence that describes them.
+    pub fn on<M: Message>(
+        &mut self,
+        help: &'static str,
+        handler: impl Fn(&mut A, &Pid, M, &mut Context<'_, A>) + Send + Sync + 'static,
+    ) -> &mut Self {
+        self.add(M::NAME, help, move |actor, from, body, context| {
+            let message = match body {
+                Body::Local(value) => match value.downcast::<M>() {
+                    Ok(message) => *message,
+                    Err(_) => return Err(Reason::NobodyTakesIt),
+                },
+                Body::Encoded { codec, bytes } => {
+                    M::decode(codec, &bytes).map_err(|it| Reason::Undecodable(it.to_string()))?
+                }
+            };
+            handler(actor, from, message, context);
+            Ok(())
+        })
+    }
+
+    /// Handles all messages of a set.
+    pub fn on_any<S: MessageSet>(
+        &mut self,
+        handler: fn(&mut A, &Pid, S, &mut Context<'_, A>),
+    ) -> &mut Self {
+        S::visit(&mut AddMessages {
+            declaration: self,
+            handler,
+        });
+        self
+    }
+
+    /// Handles messages of type `M` from actors of the same node.
+    pub fn on_local<M: LocalMessage>(
+        &mut self,
+        help: &'static str,
+        handler: impl Fn(&mut A, &Pid, M, &mut Context<'_, A>) + Send + Sync + 'static,
+    ) -> &mut Self {
+        self.add(M::NAME, help, move |actor, from, body, context| {
+            let Body::Local(value) = body else {
+                return Err(Reason::NobodyTakesIt);
+            };
+            let message = value.downcast::<M>().map_err(|_| Reason::NobodyTakesIt)?;
+            handler(actor, from, *message, context);
+            Ok(())
+        })
+    }
+
+    fn add(
+        &mut self,
+        name: &'static str,
+        help: &'static str,
+        handle: impl Fn(&mut A, &Pid, Body, &mut Context<'_, A>) -> Result<(), Reason>
+        + Send
+        + Sync
+        + 'static,
+    ) -> &mut Self {
+        let handle = Box::new(handle);
+        let replaced = self.messages.insert(name, MessageEntry { help, handle });
+        if replaced.is_some() && name == <() as Message>::NAME {
+            let advice = "give each a type and a name with `message!`";
+            warn!(
+                kind = A::KIND,
+                "an actor takes only the last plain value that it declares: {advice}"
+            );
+        }
+        self
+    }
+
+    /// Keeps a value with the actor's mailbox, for a server that was built on `runtime-actors`.
+    #[doc(hidden)]
+    pub fn attach(&mut self, value: impl Any + Send + Sync) {
+        self.attachment = Some(Box::new(value));
+    }
+
+    /// Calls the handler of the message with this name. Returns the reason if the actor does not take it.
+    pub(crate) fn handle(
+        &self,
+        name: &str,
+        actor: &mut A,
+        from: &Pid,
+        body: Body,
+        context: &mut Context<'_, A>,
+    ) -> Result<(), Reason> {
+        let entry = self.messages.get(name).ok_or(Reason::NobodyTakesIt);
+        let handled = entry.and_then(|entry| (entry.handle)(actor, from, body, context));
+        handled.inspect_err(|reason| {
+            let origin = context.core.peer.as_ref();
+            (context.node()).refuse(origin, from, context.me(), name, reason);
+        })
+    }
+}
+
+/// Adds the messages of a set to a declaration.
+struct AddMessages<'a, A: Actor, S> {
+    declaration: &'a mut Declaration<A>,
+    handler: fn(&mut A, &Pid, S, &mut Context<'_, A>),
+}
+
+impl<A: Actor, S: MessageSet> MessageVisitor<S> for AddMessages<'_, A, S> {
+    fn visit<M: Message>(&mut self, help: &'static str, variant: fn(M) -> S) {
+        let handler = self.handler;
+        self.declaration
+            .on(help, move |actor, from, message, context| {
+                handler(actor, from, variant(message), context);
+            });
+    }
+}

@@ -1,0 +1,112 @@
+//! Families: the actors that a supervised actor has spawned, which end before it starts again.
+
+use std::cell::OnceCell;
+use std::mem::take;
+use std::sync::{Arc, Mutex, Weak};
+
+use tokio::sync::SetOnce;
+
+use crate::actors::links::ExitReason;
+use crate::actors::mailbox::Mailbox;
+use crate::machine::sync::lock;
+
+thread_local! {
+    /// The other actors on a thread that was started for one actor. They end before the thread does.
+    static GUESTS: OnceCell<Arc<Family>> = const { OnceCell::new() };
+}
+
+/// The descendants of a supervised actor, or the guests on an actor's own thread. That actor is the family's head.
+pub(crate) struct Family {
+    members: Mutex<Vec<Weak<Mailbox>>>,
+    /// The family to which the head belongs, with all of these members.
+    outer: Option<Arc<Self>>,
+    /// Set when the head has ended and won't start again.
+    pub(crate) head_ended: SetOnce<ExitReason>,
+}
+
+impl Family {
+    pub(crate) fn new(outer: Option<Arc<Self>>) -> Arc<Self> {
+        Arc::new(Self {
+            members: Mutex::default(),
+            outer,
+            head_ended: SetOnce::new(),
+        })
+    }
+
+    /// Adds an actor that runs on this thread to the thread's guests, if it belongs to another actor.
+    pub(crate) fn add_guest(mailbox: &Arc<Mailbox>) {
+        if let Some(guests) = Self::guests() {
+            guests.add(mailbox);
+        }
+    }
+
+    /// Returns the guests of this thread, if it belongs to an actor.
+    pub(crate) fn guests() -> Option<Arc<Self>> {
+        GUESTS.try_with(|it| it.get().cloned()).ok().flatten()
+    }
+
+    fn add(&self, mailbox: &Arc<Mailbox>) {
+        if let Some(outer) = &self.outer {
+            outer.add(mailbox);
+        }
+        let mut members = lock(&self.members);
+        if members.len() == members.capacity() {
+            members.retain(|it| it.strong_count() > 0);
+            let living = members.len();
+            members.reserve(living);
+        }
+        members.push(Arc::downgrade(mailbox));
+    }
+
+    /// Terminates the members and waits for their ends, also for those that they spawn meanwhile.
+    pub(crate) async fn end_members(&self) {
+        loop {
+            let members = take(&mut *lock(&self.members));
+            if members.is_empty() {
+                return;
+            }
+            Mailbox::end_all(members.iter().filter_map(Weak::upgrade).collect()).await;
+        }
+    }
+}
+
+/// An actor's relation to a supervisor.
+#[derive(Clone)]
+pub(crate) enum Ownership {
+    /// Neither the actor nor one of its ancestors is supervised.
+    Free,
+    /// An ancestor is supervised.
+    Member(Arc<Family>),
+    /// The actor itself is supervised.
+    Head(Arc<Family>),
+}
+
+impl Ownership {
+    /// Returns the ownership of the actors that this one spawns.
+    pub(crate) fn of_children(&self) -> Self {
+        self.family().map_or(Self::Free, Self::Member)
+    }
+
+    /// Returns the family that the actor's children join.
+    pub(crate) fn family(&self) -> Option<Arc<Family>> {
+        match self {
+            Self::Free => None,
+            Self::Member(family) | Self::Head(family) => Some(Arc::clone(family)),
+        }
+    }
+
+    /// Makes this thread the actor's own. The guests of a supervised actor also end before it starts again.
+    pub(crate) fn claim_thread(&self) {
+        let outer = self.family().filter(|_| matches!(self, Self::Head(_)));
+        GUESTS.with(|it| _ = it.get_or_init(|| Family::new(outer)));
+    }
+
+    /// Adds the actor to the families of its supervised ancestors.
+    pub(crate) fn join(&self, mailbox: &Arc<Mailbox>) {
+        match self {
+            Self::Free => {}
+            Self::Member(family) => family.add(mailbox),
+            Self::Head(family) => family.outer.iter().for_each(|outer| outer.add(mailbox)),
+        }
+    }
+}

@@ -1,0 +1,424 @@
+//! The actix actor that hosts one of ours.
+
+use std::collections::VecDeque;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use actix::dev::channel::channel;
+use actix::{ActorContext as _, Addr, Arbiter};
+use runtime_core::ActorId;
+use tracing::{debug, error, warn};
+
+use crate::actors::actor::{Actor, Declaration};
+use crate::actors::context::{Call, Context, Core};
+use crate::actors::family::{Family, Ownership};
+use crate::actors::handle::Handle;
+use crate::actors::hooks::{Handling, Mark, mark};
+use crate::actors::links::ExitReason;
+use crate::actors::mailbox::{Body, Event, Mailbox};
+use crate::actors::node::{Node, Placement, SpawnError};
+use crate::actors::records::{Kind, Reason, Waiting};
+use crate::actors::request::NoResponse;
+
+/// Capacity of actix's mailbox. It only affects `try_send`, which is not used.
+const ACTIX_CAPACITY: usize = 0;
+/// Number of events after which the actor is flushed even if more wait.
+const FLUSH_EVENTS: usize = 256;
+/// Time from which a handler counts as slow.
+const SLOW_HANDLER_TIME: Duration = Duration::from_millis(100);
+/// Time from which a slow handler is worth a warning. Shorter delays are usual on a busy machine.
+const WARNING_TIME: Duration = Duration::from_secs(1);
+/// Minimum time between two such warnings about an actor.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+
+impl Node {
+    /// Spawns an actor.
+    ///
+    /// # Errors
+    ///
+    /// If an actor with this name exists.
+    pub fn spawn<A: Actor>(
+        &self,
+        id: impl Into<ActorId>,
+        actor: A,
+        placement: Placement,
+    ) -> Result<Handle<A>, SpawnError> {
+        self.spawn_owned(id.into(), actor, placement, Ownership::Free)
+    }
+
+    pub(crate) fn spawn_owned<A: Actor>(
+        &self,
+        id: ActorId,
+        actor: A,
+        placement: Placement,
+        ownership: Ownership,
+    ) -> Result<Handle<A>, SpawnError> {
+        let (sender, receiver) = channel::<Host<A>>(ACTIX_CAPACITY);
+        let (declaration, declared) = Declaration::of_actor();
+        let owns_thread = placement == Placement::OwnThread && self.platform().has_threads();
+        let mailbox = Mailbox::new(
+            self.pid(id),
+            declared,
+            self.inner.marker.clone(),
+            !owns_thread && self.inner.threads.would_run_at_home(),
+            Addr::new(sender).recipient(),
+        );
+        self.register(&mailbox)?;
+        let handle = Handle::new(Arc::clone(&mailbox));
+        let core = Core::new(mailbox, self.clone(), ownership);
+        let host = Host::new(actor, declaration, core, owns_thread);
+        host.join_families(&handle.mailbox);
+        if self.is_shutting_down() {
+            // Dropping the host ends the actor.
+            return Ok(handle);
+        }
+        let start = move || _ = actix::Context::with_receiver(receiver).run(host);
+        if owns_thread {
+            self.run_on_thread(start);
+        } else {
+            self.inner.threads.run(start);
+        }
+        Ok(handle)
+    }
+}
+
+/// Hosts actor `A` on actix. A supervised actor keeps its host across restarts.
+struct Host<A: Actor> {
+    /// `None` between a panic and the restart.
+    actor: Option<A>,
+    core: Core<A>,
+    declaration: Declaration<A>,
+    /// Events that have left actix's mailbox while the actor held its own, or awaited its restart.
+    held: VecDeque<Event>,
+    /// Whether an [`Event::Resume`] is on its way.
+    is_resuming: bool,
+    /// Whether the thread ends with the actor.
+    owns_thread: bool,
+    /// Events since the last flush.
+    unflushed: usize,
+    /// The last traced event since then. Effects of the flush belong to it.
+    mark: Option<Mark>,
+    /// Time of the last warning about a slow handler.
+    warned: Option<Instant>,
+    /// The reason that links get when the actor has ended.
+    reason: ExitReason,
+}
+
+impl<A: Actor> Host<A> {
+    fn new(actor: A, declaration: Declaration<A>, core: Core<A>, owns_thread: bool) -> Self {
+        Self {
+            owns_thread,
+            actor: Some(actor),
+            core,
+            declaration,
+            held: VecDeque::new(),
+            is_resuming: false,
+            unflushed: 0,
+            mark: None,
+            warned: None,
+            reason: ExitReason::Stopped,
+        }
+    }
+
+    /// Registers a mailbox of this host with the actors that end it.
+    fn join_families(&self, mailbox: &Arc<Mailbox>) {
+        self.core.ownership.join(mailbox);
+        if !self.owns_thread {
+            Family::add_guest(mailbox);
+        }
+    }
+
+    /// Initializes a new actor. Returns false, as it is not terminated.
+    fn initialize(&mut self) -> bool {
+        self.core.created = tokio::time::Instant::now();
+        if let Some(actor) = &mut self.actor {
+            actor.initialize(&mut Context::new(&mut self.core));
+        }
+        self.flush();
+        false
+    }
+
+    /// Returns whether messages must wait.
+    fn is_holding(&self) -> bool {
+        self.core.holds > 0 || self.actor.is_none()
+    }
+
+    /// Handles or holds an event of actix's mailbox. Returns true if the actor is terminated.
+    fn receive(&mut self, event: Event) -> bool {
+        match event {
+            Event::Terminate => true,
+            Event::Restart(Ok(actor)) => {
+                self.actor = actor.downcast().ok().map(|actor| *actor);
+                self.initialize()
+            }
+            Event::Restart(Err(reason)) => {
+                self.reason = reason;
+                true
+            }
+            Event::Resume => {
+                self.is_resuming = false;
+                let may_resume = !self.is_holding();
+                let event = self.held.pop_front_if(|_| may_resume);
+                event.is_some_and(|event| self.handle(event, 0))
+            }
+            // It was meant for the actor that has panicked.
+            event if self.actor.is_none() && !event.outlives_restart() => false,
+            Event::Timer(_) | Event::Result(_) => self.handle(event, self.held.len()),
+            event if self.is_holding() || !self.held.is_empty() => {
+                self.held.push_back(event);
+                false
+            }
+            event => self.handle(event, 0),
+        }
+    }
+
+    /// Handles an event. Returns the reason if the actor does not take it.
+    fn dispatch(&mut self, event: Event, waiting: &Waiting) -> Option<Reason> {
+        let Self { actor, core, .. } = self;
+        let (actor, context) = (actor.as_mut()?, &mut Context::new(core));
+        match event {
+            Event::Message { from, body, peer } => {
+                context.core.peer = peer;
+                context.core.open_request(&from);
+                return self
+                    .declaration
+                    .handle(&waiting.name, actor, &from, body, context)
+                    .inspect_err(|_| context.core.close_request(&from))
+                    .err();
+            }
+            Event::FromParty { name, message, .. } => {
+                let (me, body) = (context.me().clone(), Body::Local(message));
+                return self
+                    .declaration
+                    .handle(name, actor, &me, body, context)
+                    .err();
+            }
+            Event::Request(request) => match request.downcast::<Call<A>>() {
+                Ok(call) => call(actor, context),
+                Err(request) => actor.request(request, context),
+            },
+            Event::Exited(peer, reason) => actor.exited_with(&peer, reason, context),
+            // A cancelled timer may have fired before.
+            Event::Timer(key) => {
+                if let Some(then) = core.finish(key) {
+                    then(actor, &mut Context::new(core));
+                }
+            }
+            Event::Result(call) | Event::Call { call, .. } => {
+                if let Ok(call) = call.downcast::<Call<A>>() {
+                    call(actor, context);
+                }
+            }
+            // `receive` takes these itself.
+            Event::Terminate | Event::Resume | Event::Restart(_) => {}
+        }
+        None
+    }
+
+    /// Notes that the actor did not take a message.
+    fn refuse(&self, event: &Waiting, reason: Reason) {
+        let to = &self.core.mailbox.pid;
+        let from = event.from.as_ref().unwrap_or(to);
+        self.core.mailbox.activity(|activity| {
+            activity.current = None;
+            match reason {
+                Reason::Undecodable(_) => activity.undecodable += 1,
+                _ => activity.unknown += 1,
+            }
+        });
+        debug!(actor = %to, %from, name = &*event.name, %reason, "dropped a message");
+        self.core
+            .node
+            .dropped(to.id.as_str(), &event.name, from, reason);
+    }
+
+    fn flush(&mut self) {
+        self.unflushed = 0;
+        mark::within(self.mark.take(), || {
+            if let Some(actor) = &mut self.actor {
+                actor.flush(&mut Context::new(&mut self.core));
+            }
+        });
+        self.core.notes = None;
+    }
+
+    /// Counts and logs a handler that was slow.
+    fn check_time(&mut self, kind: Kind, event: &str, started: Instant, ended: Instant) {
+        let took = ended - started;
+        if took < SLOW_HANDLER_TIME {
+            return;
+        }
+        self.core.node.inner.slow_handlers.increment();
+        let (actor, kind) = (&self.core.mailbox.pid.id, kind.word());
+        if is_worth_a_warning(took, self.warned.map(|at| ended - at)) {
+            self.warned = Some(ended);
+            warn!(%actor, kind, event, ?took, "a handler was slow");
+        } else {
+            debug!(%actor, kind, event, ?took, "a handler was slow");
+        }
+    }
+
+    /// Runs `work`, which returns whether the actor is terminated. Ends the actor if it is, has stopped, or panics.
+    fn guard(&mut self, actix: &mut actix::Context<Self>, work: impl FnOnce(&mut Self) -> bool) {
+        let run = AssertUnwindSafe(|| {
+            let ends = work(self) || self.core.stops();
+            if ends && let Some(actor) = &mut self.actor {
+                actor.finalize(&mut Context::new(&mut self.core));
+            }
+            ends
+        });
+        let ends = mark::within(None, || catch_unwind(run)).unwrap_or_else(|panic| {
+            self.reason = ExitReason::of_panic(&*panic);
+            error!(actor = %self.core.mailbox.pid.id, "an actor {}", self.reason);
+            !self.await_restart()
+        });
+        if ends {
+            actix.stop();
+        } else if !self.held.is_empty() && !self.is_holding() && !self.is_resuming {
+            // One event for each turn, so that actix lets the other tasks of the thread run.
+            self.is_resuming = true;
+            self.core.mailbox.signal(Event::Resume);
+        }
+    }
+
+    /// Ends an actor that has panicked, and keeps its messages for the next one. Returns false if none will come.
+    fn await_restart(&mut self) -> bool {
+        let (node, ownership) = (self.core.node.clone(), self.core.ownership.clone());
+        if !matches!(ownership, Ownership::Head(_)) {
+            return false;
+        }
+        let (_, declared) = Declaration::<A>::of_actor();
+        let Some(successor) = self.core.mailbox.hand_over(declared) else {
+            return false;
+        };
+        node.register_successor(&successor);
+        for asker in self.core.open_requests.take() {
+            let notice = NoResponse(Some(self.reason.clone()));
+            node.send(&successor.pid, &asker, notice);
+        }
+        self.join_families(&successor);
+        self.end_actor();
+        self.core = Core::new(successor, node, ownership);
+        self.held.retain(Event::outlives_restart);
+        self.reason = ExitReason::Stopped;
+        true
+    }
+
+    /// Drops the actor, and then tells everybody who awaits its end.
+    fn end_actor(&mut self) {
+        let actor = self.actor.take();
+        // A panic of its `drop` has been printed, and the others must still be told.
+        let _ = catch_unwind(AssertUnwindSafe(|| drop(actor)));
+        let Core { node, mailbox, .. } = &self.core;
+        node.forget(mailbox);
+        let (links, unhandled) = mailbox.close(&self.reason);
+        for event in &unhandled {
+            node.dropped_at_end(mailbox.pid.id.as_str(), event);
+        }
+        links.tell_exited(mailbox.pid.address, &self.reason);
+    }
+
+    /// Handles the event at this position of the mailbox, and keeps the records of introspection. Returns true if the
+    /// actor is terminated instead.
+    fn handle(&mut self, event: Event, position: usize) -> bool {
+        let started = Instant::now();
+        let Some(waiting) = self.core.mailbox.begin(position, started) else {
+            return true;
+        };
+        let traced = waiting.mark.zip(self.core.node.inner.recorder.as_ref());
+        let here = traced.map(|(cause, recorder)| recorder.below(cause));
+        // The handler may move the event into a trace.
+        let (refused, here) =
+            mark::within(here, || (self.dispatch(event, &waiting), mark::current()));
+        let ended = Instant::now();
+        self.core.peer = None;
+        let notes = self.core.notes.take();
+        if let Some(here) = here
+            && let Some(recorder) = &self.core.node.inner.recorder
+        {
+            let handling = Handling {
+                actor: &self.core.mailbox.pid,
+                event: &waiting,
+                time: started..ended,
+                refused: refused.as_ref(),
+                notes: notes.map(|notes| *notes).unwrap_or_default(),
+            };
+            recorder.handled(&self.core.node, here, handling);
+            self.mark = Some(here);
+        }
+        if let Some(reason) = refused {
+            self.refuse(&waiting, reason);
+        }
+        self.check_time(waiting.kind, &waiting.name, started, ended);
+        self.unflushed += 1;
+        let is_flush_due = self.unflushed == FLUSH_EVENTS || self.is_holding();
+        if self.core.mailbox.end(ended, is_flush_due) {
+            self.flush();
+            let flushed = Instant::now();
+            self.core.mailbox.activity(|activity| activity.end(flushed));
+            self.check_time(Kind::Flush, "flush", ended, flushed);
+        }
+        false
+    }
+}
+
+/// Returns whether to warn of a slow handler, given the time since the last such warning.
+fn is_worth_a_warning(took: Duration, since_last: Option<Duration>) -> bool {
+    took >= WARNING_TIME && since_last.is_none_or(|since| since >= WARNING_INTERVAL)
+}
+
+impl<A: Actor> Unpin for Host<A> {}
+
+impl<A: Actor> actix::Actor for Host<A> {
+    type Context = actix::Context<Self>;
+
+    fn started(&mut self, actix: &mut Self::Context) {
+        if self.owns_thread {
+            self.core.ownership.claim_thread();
+        }
+        self.guard(actix, Self::initialize);
+    }
+
+    fn stopped(&mut self, _: &mut Self::Context) {
+        if let Some(guests) = Family::guests().filter(|_| self.owns_thread) {
+            Arbiter::current().spawn(async move {
+                guests.end_members().await;
+                Arbiter::current().stop();
+            });
+        }
+    }
+}
+
+/// Also runs when the thread's event loop ends or never starts the host, so it calls no method of the actor.
+impl<A: Actor> Drop for Host<A> {
+    fn drop(&mut self) {
+        self.end_actor();
+        if let Ownership::Head(family) = &self.core.ownership {
+            // A family has one host.
+            let _ = family.head_ended.set(self.reason.clone());
+        }
+    }
+}
+
+impl<A: Actor> actix::Handler<Event> for Host<A> {
+    type Result = ();
+
+    fn handle(&mut self, event: Event, actix: &mut Self::Context) {
+        self.guard(actix, |host| host.receive(event));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_long_handlers_are_warned_of_and_not_often() {
+        let seconds = Duration::from_secs_f64;
+        assert!(!is_worth_a_warning(seconds(0.9), None));
+        assert!(is_worth_a_warning(seconds(1.0), None));
+        assert!(!is_worth_a_warning(seconds(5.0), Some(seconds(59.0))));
+        assert!(is_worth_a_warning(seconds(5.0), Some(seconds(60.0))));
+    }
+}

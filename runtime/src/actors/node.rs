@@ -1,0 +1,332 @@
+//! Nodes: the actors behind one `host:port`, and what they share.
+
+// Rustdoc lists the methods in the order of their modules.
+mod naming;
+mod shutdown;
+
+mod event_loop;
+mod sending;
+mod threads;
+
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, RwLock};
+
+use rand::rngs::StdRng;
+use runtime_core::{ActorId, Pid};
+use thiserror::Error;
+use uuid::Uuid;
+
+pub use self::event_loop::run;
+use self::shutdown::Shutdown;
+pub(crate) use self::threads::Threads;
+use crate::actors::filter::MessageFilter;
+use crate::actors::hooks::{Attach as _, Marker, NodeAttachments, Recorder, Sampler};
+use crate::actors::links::{ExitReason, LinkScope};
+use crate::actors::mailbox::{Event, Mailbox, Queued};
+use crate::actors::records::Drops;
+use crate::machine::limits::Limits;
+use crate::machine::metrics::registry::Registry;
+use crate::machine::metrics::{Counter, Metrics};
+use crate::machine::open_files;
+use crate::machine::platform::Platform;
+use crate::machine::sync::{lock, read, write};
+use crate::remote::bodies::Bodies;
+use crate::remote::places::Places;
+use crate::remote::{Identity, Peers};
+
+/// The reason why an actor was not spawned.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+pub enum SpawnError {
+    /// Another actor of the node has the name.
+    #[error("an actor named '{0}' exists already")]
+    NameTaken(ActorId),
+}
+
+/// The thread that hosts an actor.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Placement {
+    /// The current thread, inside [`run`] or an actor. Elsewhere, as in `#[tokio::main]`, the node's own thread.
+    #[default]
+    Here,
+    /// A new thread, for busy actors. Actors that are placed [`Here`](Self::Here) on it end with this one. In a
+    /// simulation, the current thread.
+    OwnThread,
+}
+
+/// The adapters by which a node reaches sockets, metrics and traces.
+pub(crate) struct Ports<'a> {
+    pub(crate) platform: Arc<dyn Platform>,
+    pub(crate) metrics: &'a dyn Registry,
+    pub(crate) recorder: Option<Arc<dyn Recorder>>,
+    /// The name by which users know [`Limits::connections`]. Warnings advise to raise it.
+    pub(crate) connections_setting: &'static str,
+}
+
+/// The other parts from which a node is [assembled](Node::assemble).
+pub(crate) struct Parts {
+    /// With the port 0, the address follows from the identity.
+    pub(crate) address: SocketAddr,
+    pub(crate) identity: Identity,
+    pub(crate) require_peer_address_match: bool,
+    pub(crate) limits: Limits,
+    pub(crate) filter: Option<Arc<dyn MessageFilter>>,
+    pub(crate) metrics: Metrics,
+    pub(crate) attached: NodeAttachments,
+}
+
+pub(crate) struct Inner {
+    address: SocketAddr,
+    pub(crate) require_peer_address_match: bool,
+    pub(crate) connections_setting: &'static str,
+    limits: Limits,
+    platform: Arc<dyn Platform>,
+    pub(crate) threads: Arc<Threads>,
+    shutdown: Shutdown,
+    actors: RwLock<HashMap<ActorId, Arc<Mailbox>>>,
+    /// Numbers given out by [`Node::next_id`], by prefix.
+    last_ids: Mutex<HashMap<String, u64>>,
+    pub(crate) peers: Arc<Peers>,
+    /// The places of accepted connections.
+    pub(crate) places: Arc<Places>,
+    bodies: Arc<Bodies>,
+    drops: Arc<Drops>,
+    filter: Option<Arc<dyn MessageFilter>>,
+    pub(crate) marker: Marker,
+    pub(crate) recorder: Option<Arc<dyn Recorder>>,
+    metrics: Metrics,
+    pub(crate) slow_handlers: Counter,
+    pub(crate) requests_forgotten: Counter,
+    /// Times that a connection was not read because an actor's mailbox was full.
+    pub(crate) held_back: Counter,
+    pub(crate) attached: NodeAttachments,
+}
+
+/// The actors behind one `host:port`. Clones refer to the same node.
+///
+/// An author of actors needs a dozen methods:
+///
+/// | to | call |
+/// | --- | --- |
+/// | create a node, with a port or without | [`start`](Self::start), [`offline`](Self::offline) |
+/// | add an actor | [`spawn`](Self::spawn), [`supervise`](Self::supervise) |
+/// | find an actor | [`pid`](Self::pid), [`resolve`](Self::resolve) |
+/// | reach an actor from other code | [`ask`](Self::ask), [`send`](Self::send), [`room`](Self::room) |
+/// | finish | [`wait`](Self::wait), [`flush`](Self::flush), [`shutdown`](Self::shutdown) |
+///
+/// The methods under the headings "Plumbing" are for daemons, adapters and tests.
+#[derive(Clone)]
+pub struct Node {
+    pub(crate) inner: Arc<Inner>,
+}
+
+impl std::fmt::Debug for Node {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Node({})", self.address())
+    }
+}
+
+/// # Plumbing: names, limits and queues
+impl Node {
+    /// Creates a node that doesn't listen yet.
+    pub(crate) fn assemble(parts: Parts, ports: Ports<'_>) -> Self {
+        let (identity, limits) = (parts.identity, parts.limits);
+        let address = match parts.address.port() {
+            0 => identity.address(),
+            _ => parts.address,
+        };
+        let has_threads = ports.platform.has_threads();
+        let connections = if has_threads {
+            limits.connections.min(open_files::max_connections())
+        } else {
+            limits.connections
+        };
+        let (threads, drops) = (Threads::new(has_threads), Drops::new(ports.metrics));
+        let (threads, drops) = (Arc::new(threads), Arc::new(drops));
+        let inner = Inner {
+            address,
+            require_peer_address_match: parts.require_peer_address_match,
+            connections_setting: ports.connections_setting,
+            actors: RwLock::default(),
+            last_ids: Mutex::default(),
+            shutdown: Shutdown::default(),
+            peers: Peers::new(address, identity, &limits, &ports, &threads, &drops),
+            places: Places::new(connections, ports.metrics),
+            bodies: Bodies::new(&limits, ports.metrics),
+            marker: Marker::new(ports.recorder.clone().map(|it| it as Arc<dyn Sampler>)),
+            slow_handlers: ports.metrics.counter("runtime/slow_handlers"),
+            requests_forgotten: ports.metrics.counter("runtime/open_requests_forgotten"),
+            held_back: ports.metrics.counter("runtime/connections_held_back"),
+            recorder: ports.recorder,
+            platform: ports.platform,
+            metrics: parts.metrics,
+            filter: parts.filter,
+            attached: parts.attached,
+            limits,
+            threads,
+            drops,
+        };
+        let node = Self {
+            inner: Arc::new(inner),
+        };
+        node.inner.peers.attach(&node);
+        node
+    }
+
+    /// Returns a name that no actor of this node had before, such as `slave(1)`.
+    pub fn next_id(&self, prefix: &str) -> ActorId {
+        let mut last_ids = lock(&self.inner.last_ids);
+        let last = last_ids.entry(prefix.to_owned()).or_default();
+        *last += 1;
+        ActorId::new(format!("{prefix}({last})"))
+    }
+
+    /// Returns a random (version 4) UUID, for code that is no actor.
+    pub fn uuid(&self) -> Uuid {
+        random_uuid(&mut self.platform().rng())
+    }
+
+    /// Returns the node's metrics.
+    pub fn metrics(&self) -> &Metrics {
+        &self.inner.metrics
+    }
+
+    /// Returns the node's surroundings. For adapters, never for actors.
+    #[doc(hidden)]
+    pub fn platform(&self) -> &dyn Platform {
+        &*self.inner.platform
+    }
+
+    /// Returns the node's limits.
+    pub fn limits(&self) -> &Limits {
+        &self.inner.limits
+    }
+
+    /// Returns the number of connections that the node accepts. The limit on open files can make it
+    /// lower than that in [`Self::limits`].
+    pub fn max_connections(&self) -> usize {
+        self.inner.places.limit()
+    }
+
+    /// Returns the connections to other nodes.
+    #[doc(hidden)]
+    pub fn peers(&self) -> &Peers {
+        &self.inner.peers
+    }
+
+    /// Returns the messages that were dropped.
+    #[doc(hidden)]
+    pub fn drops(&self) -> &Drops {
+        &self.inner.drops
+    }
+
+    /// Returns the account of the memory that requests take.
+    #[doc(hidden)]
+    pub fn bodies(&self) -> &Arc<Bodies> {
+        &self.inner.bodies
+    }
+
+    /// Returns the actor in whose mailbox the most events ever waited, and their number.
+    pub fn busiest(&self) -> Option<(Pid, usize)> {
+        let mailboxes = self.mailboxes();
+        let busiest = mailboxes.iter().max_by_key(|it| it.deepest())?;
+        Some((busiest.pid.clone(), busiest.deepest())).filter(|(_, deepest)| *deepest > 0)
+    }
+
+    /// Returns the peer for which the most bytes of messages wait, and their number.
+    pub fn slowest_peer(&self) -> Option<(SocketAddr, usize)> {
+        self.peers().slowest()
+    }
+
+    /// Returns the number of bytes of messages that wait for the node at `address`.
+    pub fn bytes_waiting_for(&self, address: SocketAddr) -> usize {
+        self.peers().waiting_bytes(address)
+    }
+
+    /// Returns the number of events that wait for an actor, by kind.
+    pub fn queued(&self, id: &ActorId) -> Queued {
+        self.find(id.as_str())
+            .map_or_else(Queued::default, |mailbox| mailbox.queued())
+    }
+
+    /// Ends an actor before it handles further events. Does nothing if it does not exist.
+    pub fn terminate(&self, pid: &Pid) {
+        if pid.address == self.address()
+            && let Some(mailbox) = self.find(pid.id.as_str())
+        {
+            mailbox.terminate();
+        }
+    }
+
+    /// Returns the mailbox of an actor.
+    #[doc(hidden)]
+    pub fn find(&self, id: &str) -> Option<Arc<Mailbox>> {
+        read(&self.inner.actors).get(id).cloned()
+    }
+
+    /// Returns the mailboxes of all actors, ordered by name.
+    #[doc(hidden)]
+    pub fn mailboxes(&self) -> Vec<Arc<Mailbox>> {
+        let mut all: Vec<_> = read(&self.inner.actors).values().cloned().collect();
+        all.sort_by(|a, b| a.pid.cmp(&b.pid));
+        all
+    }
+
+    /// Adds the mailbox of a new actor, unless its name is taken.
+    pub(crate) fn register(&self, mailbox: &Arc<Mailbox>) -> Result<(), SpawnError> {
+        match write(&self.inner.actors).entry(mailbox.pid.id.clone()) {
+            Entry::Occupied(taken) => Err(SpawnError::NameTaken(taken.key().clone())),
+            Entry::Vacant(free) => {
+                free.insert(Arc::clone(mailbox));
+                Ok(())
+            }
+        }
+    }
+
+    /// Gives the name of a supervised actor to the mailbox of its next start.
+    pub(crate) fn register_successor(&self, mailbox: &Arc<Mailbox>) {
+        write(&self.inner.actors).insert(mailbox.pid.id.clone(), Arc::clone(mailbox));
+    }
+
+    /// Removes an ended actor, so that its name is free again.
+    pub(crate) fn forget(&self, mailbox: &Arc<Mailbox>) {
+        let mut actors = write(&self.inner.actors);
+        let is_it = |known: &Arc<Mailbox>| Arc::ptr_eq(known, mailbox);
+        if actors.get(&mailbox.pid.id).is_some_and(is_it) {
+            actors.remove(&mailbox.pid.id);
+        }
+    }
+
+    /// Closes all mailboxes without telling anybody, as when the machine crashes. Drops everything that refers back to
+    /// the node, so that a simulated node leaves memory.
+    #[doc(hidden)]
+    pub fn close(&self) {
+        self.detach();
+        self.inner.metrics.clear();
+        for mailbox in self.mailboxes() {
+            drop(mailbox.close(&ExitReason::ConnectionLost));
+        }
+    }
+
+    pub(crate) fn link(&self, linker: &Arc<Mailbox>, peer: &Pid, scope: LinkScope) {
+        if peer.address != self.address() {
+            return self.inner.peers.link(linker, peer, scope);
+        }
+        let linked = self.find(peer.id.as_str()).ok_or(ExitReason::Unknown);
+        if let Err(reason) = linked.and_then(|it| it.link(linker)) {
+            linker.push("exited", Event::Exited(peer.clone(), reason));
+        }
+    }
+
+    /// Replaces the connection to another node.
+    pub(crate) fn reconnect(&self, address: SocketAddr, scope: LinkScope) {
+        self.inner.peers.reconnect(address, scope);
+    }
+}
+
+pub(crate) fn random_uuid(rng: &mut StdRng) -> Uuid {
+    let mut bytes = [0_u8; 16];
+    rand::Rng::fill_bytes(rng, &mut bytes);
+    uuid::Builder::from_random_bytes(bytes).into_uuid()
+}

@@ -1,0 +1,152 @@
+//! Responding to [requests](Request), at once or later.
+
+use std::fmt;
+use std::sync::Arc;
+
+use runtime_core::Pid;
+use tokio::sync::watch;
+
+use crate::actors::actor::{Actor, Declaration};
+use crate::actors::context::Context;
+use crate::actors::hooks::ServeRequests as _;
+use crate::actors::request::is_request;
+use crate::actors::request::{NoResponse, Request};
+
+/// Sends a response to its asker: an actor, or an HTTP client.
+pub(crate) type Respond<T> = Box<dyn FnOnce(T) + Send>;
+
+/// The means to respond to one request later, from any thread. See [`Declaration::on_request_later`].
+///
+/// If it is dropped, the asker gets [`AskError::NoResponse`](crate::AskError::NoResponse), and an HTTP client a 503.
+#[must_use = "dropping a reply fails its request"]
+pub struct Reply<T> {
+    respond: Respond<T>,
+    /// Changes when the response is sent, and closes unchanged when the reply is dropped.
+    sent: watch::Sender<()>,
+}
+
+impl<T> Reply<T> {
+    fn new(respond: Respond<T>) -> Self {
+        let sent = watch::Sender::new(());
+        Self { respond, sent }
+    }
+
+    /// Sends the response. The asker may have stopped waiting.
+    pub fn send(self, response: T) {
+        (self.respond)(response);
+        self.sent.send_replace(());
+    }
+
+    /// Waits until the reply is sent or dropped. Returns whether it was sent.
+    fn settled(&self) -> impl Future<Output = bool> + use<T> {
+        let mut sent = self.sent.subscribe();
+        async move { sent.changed().await.is_ok() }
+    }
+}
+
+impl<T> fmt::Debug for Reply<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Reply").finish_non_exhaustive()
+    }
+}
+
+impl<A: Actor> Declaration<A> {
+    /// Handles [requests](Request) of type `R`. The handler returns the response.
+    ///
+    /// With the feature `http`, clients such as curl can post the request's JSON to `/<actor>/<name>`, and get the
+    /// response's JSON.
+    pub fn on_request<R: Request>(
+        &mut self,
+        help: &'static str,
+        handler: impl Fn(&mut A, &Pid, R, &mut Context<'_, A>) -> R::Response + Send + Sync + 'static,
+    ) -> &mut Self {
+        let handler = Arc::new(handler);
+        let shared = Arc::clone(&handler);
+        self.serve_request::<R>(help, move |actor, from, request, respond, context| {
+            respond(shared(actor, from, request, context));
+        });
+        self.on(help, move |actor, from, request: R, context| {
+            let response = handler(actor, from, request, context);
+            context.send(from, response);
+        })
+    }
+
+    /// Like [`on_request`](Self::on_request), but the handler gets a [`Reply`], with which it responds at any time.
+    ///
+    /// ```
+    /// use std::time::Duration;
+    ///
+    /// use runtime::{Actor, Declaration, Node, Placement, World};
+    ///
+    /// #[derive(serde::Serialize, serde::Deserialize)]
+    /// struct Ping;
+    /// runtime::message!(Ping = "example.Ping");
+    ///
+    /// impl runtime::Request for Ping {
+    ///     type Response = Ping;
+    /// }
+    ///
+    /// struct Echo;
+    ///
+    /// impl Actor for Echo {
+    ///     const KIND: &'static str = "echo";
+    ///
+    ///     fn declare(declaration: &mut Declaration<Self>) {
+    ///         declaration.on_request_later("Responds soon.", |_, _, Ping, reply, context| {
+    ///             context.after(Duration::from_millis(1), |_, _| reply.send(Ping));
+    ///         });
+    ///     }
+    /// }
+    ///
+    /// runtime::run(async {
+    ///     let node = Node::offline(World::Real);
+    ///     let echo = node.spawn("echo", Echo, Placement::Here).unwrap();
+    ///     assert!(node.ask(echo.pid(), Ping, Duration::from_secs(60)).await.is_ok());
+    /// });
+    /// ```
+    pub fn on_request_later<R: Request>(
+        &mut self,
+        help: &'static str,
+        handler: impl Fn(&mut A, &Pid, R, Reply<R::Response>, &mut Context<'_, A>)
+        + Send
+        + Sync
+        + 'static,
+    ) -> &mut Self {
+        let handler = Arc::new(handler);
+        let shared = Arc::clone(&handler);
+        self.serve_request::<R>(help, move |actor, from, request, respond, context| {
+            shared(actor, from, request, Reply::new(respond), context);
+        });
+        self.on(help, move |actor, from, request: R, context| {
+            let reply = context.reply_to::<R>(from);
+            handler(actor, from, request, reply, context);
+        })
+    }
+}
+
+impl<A: Actor> Context<'_, A> {
+    /// Lets messages, HTTP requests, ends of links and calls through handles wait in the mailbox until `reply` is sent
+    /// or dropped. The actor still handles its timers, and the results of [`run`](Self::run) and [`ask`](Self::ask).
+    ///
+    /// No other request then sees a change that is half done. A request to the actor itself would time out.
+    pub fn hold_mailbox<T: 'static>(&mut self, reply: &Reply<T>) {
+        self.core.holds += 1;
+        self.run(reply.settled(), |_, _, context| context.core.holds -= 1);
+    }
+
+    /// Creates the reply to an actor's request.
+    fn reply_to<R: Request>(&mut self, asker: &Pid) -> Reply<R::Response> {
+        let (node, me, to) = (self.node().clone(), self.me().clone(), asker.clone());
+        let respond = move |response: R::Response| node.send(&me, &to, response);
+        let (reply, asker) = (Reply::new(Box::new(respond)), asker.clone());
+        // The notice of a dropped reply is an event, so that a panic which drops it reports its own reason instead.
+        let settled = reply.settled();
+        self.start_call(R::NAME, false, settled, move |_, is_sent, context| {
+            context.core.close_request(&asker);
+            if !is_sent && is_request(asker.id.as_str()) {
+                context.send(&asker, NoResponse(None));
+            }
+        });
+        reply
+    }
+}

@@ -1,0 +1,299 @@
+//! Supervisors, which restart an actor after a panic.
+
+use std::fmt;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::time::Duration;
+
+use runtime_core::units::DurationText;
+use runtime_core::{ActorId, Pid};
+use tracing::{error, warn};
+
+use crate::actors::actor::{Actor, Declaration};
+use crate::actors::address::Address;
+use crate::actors::context::{Context, Timer};
+use crate::actors::family::{Family, Ownership};
+use crate::actors::handle::Handle;
+use crate::actors::links::ExitReason;
+use crate::actors::mailbox::Event;
+use crate::actors::node::{Node, Placement, SpawnError};
+
+/// The rules by which a supervisor restarts its actor.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Restarts {
+    /// Delay before the first restart. It doubles with each further one. 100 ms by default.
+    pub first_delay: Duration,
+    /// Maximum delay. 30 seconds by default.
+    pub max_delay: Duration,
+    /// Number of restarts in a row after which the supervisor gives up. 10 by default.
+    pub limit: u32,
+    /// Time for which the actor must run until its restarts are forgotten. A minute by default.
+    pub forget_after: Duration,
+}
+
+impl Default for Restarts {
+    fn default() -> Self {
+        Self {
+            first_delay: Duration::from_millis(100),
+            max_delay: Duration::from_secs(30),
+            limit: 10,
+            forget_after: Duration::from_secs(60),
+        }
+    }
+}
+
+impl Restarts {
+    /// Returns the delay after `count` restarts in a row.
+    fn delay(&self, count: u32) -> Duration {
+        let delay = self.first_delay.saturating_mul(2_u32.saturating_pow(count));
+        delay.min(self.max_delay)
+    }
+}
+
+/// An actor under a supervisor, from [`Node::supervise`].
+pub struct Supervised<A: Actor> {
+    address: Address<A>,
+    supervisor: Handle<Supervisor<A>>,
+    family: Arc<Family>,
+}
+
+impl<A: Actor> fmt::Debug for Supervised<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Supervised({})", self.address)
+    }
+}
+
+impl<A: Actor> Supervised<A> {
+    /// Returns the actor's pid, which is the same after each restart.
+    pub fn pid(&self) -> &Pid {
+        self.address.pid()
+    }
+
+    /// Returns the actor's typed address.
+    pub fn address(&self) -> Address<A> {
+        self.address.clone()
+    }
+
+    /// Returns the supervisor's pid. Terminating the supervisor also ends the actor.
+    pub fn supervisor(&self) -> &Pid {
+        self.supervisor.pid()
+    }
+
+    /// Waits until the actor has stopped, or the supervisor has given up. Returns the last reason.
+    pub async fn ended(&self) -> ExitReason {
+        let reason = self.family.head_ended.wait().await.clone();
+        if reason == ExitReason::Stopped {
+            // Both names are then free.
+            self.supervisor.ended().await;
+        }
+        reason
+    }
+}
+
+impl Node {
+    /// Spawns the actor that `create` returns, and the supervisor `<id>-supervisor`, which starts a new one after
+    /// each panic. Before that, it ends the actor's [children](Context::spawn), and theirs.
+    ///
+    /// Messages and requests wait for the new actor, in their order. The one that caused the panic is not repeated.
+    /// Links to the actor end with each panic, and so do the requests that it had begun.
+    ///
+    /// The supervisor ends with an actor that stops. After it has given up, it stays on the page of the actors.
+    ///
+    /// ```
+    /// use std::time::Duration;
+    ///
+    /// use runtime::{Actor, Context, Declaration, ExitReason, Node, Placement, Restarts, World};
+    ///
+    /// struct Unlucky;
+    ///
+    /// impl Actor for Unlucky {
+    ///     const KIND: &'static str = "unlucky";
+    ///
+    ///     fn declare(_: &mut Declaration<Self>) {}
+    ///
+    ///     fn initialize(&mut self, _: &mut Context<'_, Self>) {
+    ///         panic!("again");
+    ///     }
+    /// }
+    ///
+    /// runtime::run(async {
+    ///     let restarts = Restarts { limit: 2, first_delay: Duration::from_millis(1), ..Restarts::default() };
+    ///     let node = Node::offline(World::Real);
+    ///     let unlucky = node.supervise("unlucky", || Unlucky, Placement::Here, restarts).unwrap();
+    ///     assert_eq!(unlucky.ended().await, ExitReason::Panicked("again".into()));
+    /// });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// If an actor with either name exists.
+    pub fn supervise<A: Actor>(
+        &self,
+        id: impl Into<ActorId>,
+        create: impl FnMut() -> A + Send + 'static,
+        placement: Placement,
+        restarts: Restarts,
+    ) -> Result<Supervised<A>, SpawnError> {
+        Supervisor::spawn(
+            self,
+            id.into(),
+            create,
+            placement,
+            restarts,
+            Ownership::Free,
+        )
+    }
+}
+
+impl<A: Actor> Context<'_, A> {
+    /// Like [`Node::supervise`], for a [child](Self::spawn) of this actor.
+    ///
+    /// # Errors
+    ///
+    /// If an actor with either name exists.
+    pub fn supervise<B: Actor>(
+        &self,
+        id: impl Into<ActorId>,
+        create: impl FnMut() -> B + Send + 'static,
+        placement: Placement,
+        restarts: Restarts,
+    ) -> Result<Supervised<B>, SpawnError> {
+        let (node, ownership) = (self.node(), self.core.ownership.of_children());
+        Supervisor::spawn(node, id.into(), create, placement, restarts, ownership)
+    }
+}
+
+struct Supervisor<A: Actor> {
+    /// The actor's present start, or the next one after a panic.
+    child: Handle<A>,
+    family: Arc<Family>,
+    create: Box<dyn FnMut() -> A + Send>,
+    restarts: Restarts,
+    /// Number of restarts in a row.
+    count: u32,
+    /// The timer that forgets them.
+    recovery: Option<Timer>,
+    has_given_up: bool,
+}
+
+impl<A: Actor> Actor for Supervisor<A> {
+    const KIND: &'static str = "supervisor";
+
+    fn declare(_: &mut Declaration<Self>) {}
+
+    fn initialize(&mut self, context: &mut Context<'_, Self>) {
+        self.watch(context);
+    }
+
+    fn finalize(&mut self, _: &mut Context<'_, Self>) {
+        self.child.mailbox.terminate();
+    }
+}
+
+impl<A: Actor> Supervisor<A> {
+    /// Spawns an actor and its supervisor. `ownership` is that of the supervisor.
+    fn spawn(
+        node: &Node,
+        id: ActorId,
+        mut create: impl FnMut() -> A + Send + 'static,
+        placement: Placement,
+        restarts: Restarts,
+        ownership: Ownership,
+    ) -> Result<Supervised<A>, SpawnError> {
+        let family = Family::new(ownership.family());
+        let own_id = ActorId::new(format!("{id}-supervisor"));
+        let head = Ownership::Head(Arc::clone(&family));
+        let child = node.spawn_owned(id, create(), placement, head)?;
+        let address = child.address();
+        let supervisor = Self {
+            child,
+            family: Arc::clone(&family),
+            create: Box::new(create),
+            restarts,
+            count: 0,
+            recovery: None,
+            has_given_up: false,
+        };
+        let supervisor = (node.spawn_owned(own_id, supervisor, Placement::Here, ownership))
+            .inspect_err(|_| node.terminate(address.pid()))?;
+        Ok(Supervised {
+            address,
+            supervisor,
+            family,
+        })
+    }
+
+    fn watch(&self, context: &mut Context<'_, Self>) {
+        let child = self.child.clone();
+        context.run(async move { child.ended().await }, Self::supervise);
+    }
+
+    /// Ends the children of an actor that has panicked, or stops with an actor that has stopped.
+    fn supervise(&mut self, reason: ExitReason, context: &mut Context<'_, Self>) {
+        let Some(successor) = self.child.mailbox.successor() else {
+            if !self.has_given_up {
+                context.stop();
+            }
+            return;
+        };
+        self.child = Handle::new(successor);
+        self.watch(context);
+        if let Some(timer) = self.recovery.take() {
+            context.cancel(timer);
+        }
+        let family = Arc::clone(&self.family);
+        let children = async move { family.end_members().await };
+        context.run_as("end of children", children, |supervisor, (), context| {
+            supervisor.plan_restart(reason, context);
+        });
+    }
+
+    /// Sets the timer of the restart, or gives up.
+    fn plan_restart(&mut self, reason: ExitReason, context: &mut Context<'_, Self>) {
+        let (id, count, limit) = (&self.child.pid().id, self.count, self.restarts.limit);
+        if count >= limit {
+            let trouble = format!("has given up after {count} restarts: {id} {reason}");
+            error!("{} {trouble}", context.me().id);
+            show(context, Some(trouble));
+            self.has_given_up = true;
+            return self.child.mailbox.signal(Event::Restart(Err(reason)));
+        }
+        let delay = self.restarts.delay(count);
+        self.count += 1;
+        warn!(actor = %id, delay = %DurationText(delay), "restarting an actor");
+        let trouble = format!("restart {} of {limit}: {id} {reason}", self.count);
+        show(context, Some(trouble));
+        context.after(delay, Self::restart);
+    }
+
+    fn restart(&mut self, context: &mut Context<'_, Self>) {
+        match catch_unwind(AssertUnwindSafe(&mut self.create)) {
+            Ok(actor) => {
+                (self.child.mailbox).signal(Event::Restart(Ok(Box::new(actor))));
+                self.recovery = Some(context.after(self.restarts.forget_after, Self::forget));
+            }
+            Err(panic) => self.plan_restart(ExitReason::of_panic(&*panic), context),
+        }
+    }
+
+    fn forget(&mut self, context: &mut Context<'_, Self>) {
+        self.count = 0;
+        show(context, None);
+    }
+}
+
+/// Sets the sentence beside the supervisor on the page of the actors.
+fn show<A: Actor>(context: &Context<'_, A>, trouble: Option<String>) {
+    context.mailbox().activity(|it| it.trouble = trouble);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn delays_double_up_to_their_maximum() {
+        let delays = [0, 1, 8, 9, u32::MAX].map(|it| Restarts::default().delay(it).as_millis());
+        assert_eq!(delays, [100, 200, 25_600, 30_000, 30_000]);
+    }
+}

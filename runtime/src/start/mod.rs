@@ -1,0 +1,143 @@
+//! The top layer, which puts a node together from its core and its attachments, and opens its port.
+
+mod address;
+mod attachments;
+mod config;
+
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::sync::Arc;
+
+pub(crate) use self::address::reachable;
+use self::attachments::ToNode;
+pub use self::config::{NodeConfig, NodeError};
+use crate::actors::node::{Node, Parts, Ports};
+use crate::machine::metrics::Metrics;
+use crate::machine::world::World;
+use crate::remote::Identity;
+use crate::server::{Scope, serve};
+use crate::tls::Tls;
+
+/// A configuration for [`Node::start`]. The crate `runtime-actors` has another one than [`NodeConfig`].
+pub trait Start {
+    /// The result of starting.
+    type Started;
+
+    /// Starts a node.
+    fn start(self) -> Self::Started;
+}
+
+impl Start for NodeConfig {
+    type Started = Pin<Box<dyn Future<Output = Result<Node, NodeError>> + Send>>;
+
+    fn start(self) -> Self::Started {
+        Box::pin(start(self))
+    }
+}
+
+impl Node {
+    /// Starts a node that listens on a port: inside [`run`](crate::run), any runtime of tokio, or a simulated host.
+    ///
+    /// ```
+    /// use runtime::{Node, NodeConfig, NodeError};
+    ///
+    /// #[tokio::main(flavor = "current_thread")]
+    /// async fn main() -> Result<(), NodeError> {
+    ///     let node = Node::start(NodeConfig::new(([127, 0, 0, 1], 0).into())).await?;
+    ///     assert_ne!(node.address().port(), 0);
+    ///     Ok(())
+    /// }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// If the address can't be listened on, or connections can't be encrypted as the environment asks for.
+    pub fn start<C: Start>(config: C) -> C::Started {
+        config.start()
+    }
+
+    /// Creates a node [without a port](Self::without_port), for clients, workers and executors.
+    pub fn offline(world: World) -> Self {
+        Self::offline_in(world, None)
+    }
+
+    /// Creates a node without a port, whose encryption is not that of the process.
+    pub fn offline_with(tls: Tls) -> Self {
+        Self::offline_in(World::Real, Some(Arc::new(tls)))
+    }
+
+    fn offline_in(world: World, tls: Option<Arc<Tls>>) -> Self {
+        Self::without_port(NodeConfig {
+            world,
+            tls,
+            ..NodeConfig::new(([0, 0, 0, 0], 0).into())
+        })
+    }
+
+    /// Creates a node that doesn't listen, whatever addresses `config` has. Its actors can ask and link, and are
+    /// reached by the nodes that it has a connection to. Its address is unique, and has the port 0.
+    pub fn without_port(config: NodeConfig) -> Self {
+        Self::create(config, ([0, 0, 0, 0], 0).into(), None)
+    }
+
+    /// Creates a node that doesn't listen yet. `ports` replace its own.
+    pub(crate) fn create(
+        mut config: NodeConfig,
+        address: SocketAddr,
+        ports: Option<Ports<'_>>,
+    ) -> Self {
+        config.limits = config.limits.with_finite_times();
+        let metrics = Metrics::new();
+        if config.world.has_threads() {
+            crate::observe::system::publish(&metrics);
+            #[cfg(feature = "http")]
+            metrics.pull_gauge("runtime/log_lines_dropped", || {
+                daemon_logging::dropped_lines() as f64
+            });
+        }
+        let tls = match config.tls.take() {
+            None if config.world.has_threads() && ports.is_none() => Tls::of_process(),
+            tls => Ok(tls),
+        };
+        let parts = Parts {
+            address,
+            identity: Identity(config.world.secret()),
+            require_peer_address_match: config.require_peer_address_match,
+            limits: config.limits.clone(),
+            filter: config.filter.take().or_else(|| config.world.filter()),
+            metrics: metrics.clone(),
+            attached: ToNode::new(config, tls, &metrics),
+        };
+        let ports = ports.unwrap_or_else(|| Ports {
+            platform: parts.attached.network.clone(),
+            metrics: &metrics,
+            recorder: parts.attached.recorder(),
+            connections_setting: "--max_connections",
+        });
+        Self::assemble(parts, ports)
+    }
+}
+
+async fn start(config: NodeConfig) -> Result<Node, NodeError> {
+    let (listen, threads) = (config.listen, config.http_threads);
+    let listen_error = |source| NodeError::Listen {
+        address: listen,
+        source,
+    };
+    let listener = config.world.listen(listen).await.map_err(listen_error)?;
+    let bound = listener.local_addr().map_err(listen_error)?;
+    let address = match config.advertise {
+        Some(address) if address.port() == 0 => SocketAddr::new(address.ip(), bound.port()),
+        Some(address) => address,
+        None if config.world.has_threads() => reachable(bound),
+        None => SocketAddr::new(listen.ip(), bound.port()),
+    };
+    let node = Node::create(config, address, None);
+    if let Some(tls) = node.inner.attached.network.tls.clone()? {
+        tls.check_server()?;
+    }
+    #[cfg(feature = "http")]
+    crate::observe::install(&node);
+    serve(&node, listener, threads, Scope::All).map_err(listen_error)?;
+    Ok(node)
+}
