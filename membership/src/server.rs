@@ -158,7 +158,9 @@ pub async fn start(
 /// administrators everything.
 fn guard(node: &Node, published: SharedSnapshot<Snapshot>) {
     let logins = Logins::new(node);
-    node.guard_messages(|_, _| Err("This port takes no messages.".to_owned()));
+    let refuse = || Err("This port takes no messages.".to_owned());
+    node.guard_messages(move |_, _| refuse());
+    node.guard_links(move |_| refuse());
     node.guard(move |_, endpoint, request| {
         let (needed, header) = match endpoint {
             "/membership/authority" | "/membership/v1" => return Ok(None),

@@ -45,11 +45,22 @@ impl Certificates {
     /// Creates `NAME.pem` and `NAME.key`, valid for 30 days. Without an authority, the certificate is signed by
     /// itself.
     pub fn add(&self, name: &str, authority: Option<&str>, extensions: &[&str]) {
+        self.add_subject(name, &format!("/CN={name}"), authority, extensions);
+    }
+
+    /// Creates a certificate for the loopback address, whose name is also its role.
+    pub fn add_role(&self, role: &str) {
+        let extensions = ["basicConstraints=CA:FALSE", LOOPBACK];
+        let subject = format!("/CN={role}/OU={role}");
+        self.add_subject(role, &subject, Some("ca"), &extensions);
+    }
+
+    fn add_subject(&self, name: &str, subject: &str, authority: Option<&str>, extensions: &[&str]) {
         let mut command = Command::new("openssl");
         command
             .args(["req", "-x509", "-newkey", "ec", "-nodes", "-days", "30"])
             .args(["-pkeyopt", "ec_paramgen_curve:P-256", "-subj"])
-            .arg(format!("/CN={name}"))
+            .arg(subject)
             .args([
                 "-keyout",
                 &format!("{name}.key"),

@@ -85,6 +85,17 @@ impl Senders {
     }
 }
 
+/// Checks that a role may take part in links. Schedulers link to each other and to agents. The drivers of frameworks
+/// only watch their connection, which needs no message.
+fn check_links(unit: &str) -> Result<(), String> {
+    match CertificateRole::parse(unit) {
+        Some(CertificateRole::Server | CertificateRole::Agent) => Ok(()),
+        Some(CertificateRole::Framework) | None => {
+            Err(format!("The role '{unit}' may not link to actors."))
+        }
+    }
+}
+
 /// The settings of a daemon that checks the roles in certificates.
 #[derive(Debug, Clone)]
 pub struct CertificateRoles {
@@ -117,10 +128,19 @@ impl CertificateRoles {
         let (senders, revoked) = (Senders::of(actor), Arc::clone(&self.revoked));
         // Machines are known, and removed, by the addresses in their pids.
         node.require_sender_ports();
-        node.guard_messages(move |certificate: &PeerCertificate, message| {
+        let check_revoked = move |certificate: &PeerCertificate| {
             if revoked.load().contains(&certificate.name) {
                 return Err("The client's certificate is revoked.".to_owned());
             }
+            Ok(())
+        };
+        let check = check_revoked.clone();
+        node.guard_links(move |certificate| {
+            check(certificate)?;
+            check_links(&certificate.unit)
+        });
+        node.guard_messages(move |certificate, message| {
+            check_revoked(certificate)?;
             senders.check(&certificate.unit, message)
         });
         if let Some(file) = self.file {

@@ -1,10 +1,9 @@
 //! Actors, and the declaration of what they receive.
 
-use std::any::Any;
+use std::any::{Any, TypeId, type_name};
 use std::collections::HashMap;
 
 use runtime_core::{LocalMessage, Message, MessageSet, MessageVisitor, Pid};
-use tracing::warn;
 
 use crate::actors::context::Context;
 use crate::actors::hooks::ActorAttachments;
@@ -54,6 +53,8 @@ pub trait Actor: Send + Sized + 'static {
 
     /// Declares the messages and HTTP endpoints that the actor handles. The declaration also
     /// feeds `/help` and `/__processes__`.
+    ///
+    /// If two types of messages have the same name, the actor panics at its start, and is not restarted.
     fn declare(declaration: &mut Declaration<Self>);
 
     /// Runs before the first event.
@@ -71,6 +72,12 @@ pub trait Actor: Send + Sized + 'static {
     /// Like [`exited_with`](Self::exited_with), for actors that don't need the reason.
     fn exited(&mut self, _peer: &Pid, _context: &mut Context<'_, Self>) {}
 
+    /// Runs when the supervisor of a [child](Context::supervise) has given up. By default, it calls
+    /// [`exited_with`](Self::exited_with), whether this actor is linked to the child or not.
+    fn gave_up(&mut self, child: &Pid, reason: ExitReason, context: &mut Context<'_, Self>) {
+        self.exited_with(child, reason, context);
+    }
+
     /// Handles the requests of a server that was built on `runtime-actors`.
     #[doc(hidden)]
     fn request(&mut self, _request: Box<dyn Any + Send>, _context: &mut Context<'_, Self>) {}
@@ -84,12 +91,29 @@ type MessageHandler<A> =
 
 struct MessageEntry<A: Actor> {
     help: &'static str,
+    message_type: MessageType,
     handle: MessageHandler<A>,
+}
+
+/// The Rust type of a message.
+#[derive(Clone, Copy)]
+struct MessageType {
+    id: TypeId,
+    name: &'static str,
+}
+
+impl MessageType {
+    fn of<M: 'static>() -> Self {
+        let (id, name) = (TypeId::of::<M>(), type_name::<M>());
+        Self { id, name }
+    }
 }
 
 /// The messages and endpoints of one type of actor, filled by [`Actor::declare`].
 pub struct Declaration<A: Actor> {
     messages: HashMap<&'static str, MessageEntry<A>>,
+    /// The error, if two types of messages have one name.
+    pub(crate) conflict: Option<String>,
     pub(crate) attached: ActorAttachments,
     attachment: Option<Box<dyn Any + Send + Sync>>,
 }
@@ -98,6 +122,7 @@ impl<A: Actor> Default for Declaration<A> {
     fn default() -> Self {
         Self {
             messages: HashMap::new(),
+            conflict: None,
             attached: ActorAttachments::default(),
             attachment: None,
         }
@@ -127,19 +152,29 @@ impl<A: Actor> Declaration<A> {
         help: &'static str,
         handler: impl Fn(&mut A, &Pid, M, &mut Context<'_, A>) + Send + Sync + 'static,
     ) -> &mut Self {
-        self.add(M::NAME, help, move |actor, from, body, context| {
-            let message = match body {
-                Body::Local(value) => match value.downcast::<M>() {
-                    Ok(message) => *message,
-                    Err(_) => return Err(Reason::NobodyTakesIt),
-                },
-                Body::Encoded { codec, bytes } => {
-                    M::decode(codec, &bytes).map_err(|it| Reason::Undecodable(it.to_string()))?
-                }
-            };
-            handler(actor, from, message, context);
-            Ok(())
-        })
+        self.add(
+            M::NAME,
+            MessageType::of::<M>(),
+            help,
+            move |actor, from, body, context| {
+                let message = match body {
+                    Body::Local(value) => match value.downcast::<M>() {
+                        Ok(message) => *message,
+                        Err(_) => return Err(Reason::NobodyTakesIt),
+                    },
+                    Body::Encoded { codec, bytes } => {
+                        let decoded =
+                            match context.core.peer.as_ref().and_then(|it| it.alias.as_ref()) {
+                                Some(alias) => alias.apply(|| M::decode(codec, &bytes)),
+                                None => M::decode(codec, &bytes),
+                            };
+                        decoded.map_err(|it| Reason::Undecodable(it.to_string()))?
+                    }
+                };
+                handler(actor, from, message, context);
+                Ok(())
+            },
+        )
     }
 
     /// Handles all messages of a set.
@@ -160,19 +195,25 @@ impl<A: Actor> Declaration<A> {
         help: &'static str,
         handler: impl Fn(&mut A, &Pid, M, &mut Context<'_, A>) + Send + Sync + 'static,
     ) -> &mut Self {
-        self.add(M::NAME, help, move |actor, from, body, context| {
-            let Body::Local(value) = body else {
-                return Err(Reason::NobodyTakesIt);
-            };
-            let message = value.downcast::<M>().map_err(|_| Reason::NobodyTakesIt)?;
-            handler(actor, from, *message, context);
-            Ok(())
-        })
+        self.add(
+            M::NAME,
+            MessageType::of::<M>(),
+            help,
+            move |actor, from, body, context| {
+                let Body::Local(value) = body else {
+                    return Err(Reason::NobodyTakesIt);
+                };
+                let message = value.downcast::<M>().map_err(|_| Reason::NobodyTakesIt)?;
+                handler(actor, from, *message, context);
+                Ok(())
+            },
+        )
     }
 
     fn add(
         &mut self,
         name: &'static str,
+        message_type: MessageType,
         help: &'static str,
         handle: impl Fn(&mut A, &Pid, Body, &mut Context<'_, A>) -> Result<(), Reason>
         + Send
@@ -180,15 +221,30 @@ impl<A: Actor> Declaration<A> {
         + 'static,
     ) -> &mut Self {
         let handle = Box::new(handle);
-        let replaced = self.messages.insert(name, MessageEntry { help, handle });
-        if replaced.is_some() && name == <() as Message>::NAME {
-            let advice = "give each a type and a name with `message!`";
-            warn!(
-                kind = A::KIND,
-                "an actor takes only the last plain value that it declares: {advice}"
-            );
-        }
+        self.insert(
+            name,
+            MessageEntry {
+                help,
+                message_type,
+                handle,
+            },
+        );
         self
+    }
+
+    /// Adds a handler. It replaces an earlier one for the same type.
+    fn insert(&mut self, name: &'static str, entry: MessageEntry<A>) {
+        let later = entry.message_type;
+        let earlier = self.messages.insert(name, entry).map(|it| it.message_type);
+        if let Some(earlier) = earlier.filter(|it| it.id != later.id) {
+            self.conflict = Some(format!(
+                "the actor '{}' declares two messages with the name '{name}': {} and {}. Give each a type and a \
+                 name of its own with `message!`",
+                A::KIND,
+                earlier.name,
+                later.name
+            ));
+        }
     }
 
     /// Keeps a value with the actor's mailbox, for a server that was built on `runtime-actors`.

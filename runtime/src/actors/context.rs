@@ -210,6 +210,11 @@ impl<'a, A: Actor> Context<'a, A> {
         (self.core.node).link(&self.core.mailbox, peer, LinkScope::Actor);
     }
 
+    /// Removes this actor's link to `peer`, if there is one. An exit that already waits in the mailbox is still handled.
+    pub fn unlink(&mut self, peer: &Pid) {
+        self.core.node.unlink(&self.me().id, peer);
+    }
+
     /// Links over a new connection, for when the present one may be half open. The end of the old
     /// connection is not reported, and its last messages may be lost or late, also those of other linked actors. Messages
     /// that have waited through the previous relink are dropped.
@@ -392,8 +397,9 @@ impl<'a, A: Actor> Context<'a, A> {
         Handle::new(Arc::clone(&self.core.mailbox))
     }
 
-    /// Spawns a child on this node. It ends when this actor or an ancestor panics under a
-    /// [supervisor](Node::supervise), and otherwise lives on by itself. [`Node::spawn`] spawns an actor that is no child.
+    /// Spawns a child on this node. If this actor or an ancestor is [supervised](Node::supervise), that one owns the
+    /// child, and any end of the owner ends it. Without an owner it lives on by itself.
+    /// [`Node::spawn`] spawns an actor that is no child.
     ///
     /// # Errors
     ///

@@ -1,7 +1,7 @@
-//! Families: the actors that a supervised actor has spawned, which end before it starts again.
+//! Families: the actors that a supervised actor has spawned, which end whenever it does.
 
 use std::cell::OnceCell;
-use std::mem::take;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, Weak};
 
 use tokio::sync::SetOnce;
@@ -21,7 +21,9 @@ pub(crate) struct Family {
     /// The family to which the head belongs, with all of these members.
     outer: Option<Arc<Self>>,
     /// Set when the head has ended and won't start again.
-    pub(crate) head_ended: SetOnce<ExitReason>,
+    head_ended: SetOnce<ExitReason>,
+    /// Whether the head's supervisor has given up. It then outlives the head.
+    pub(crate) is_given_up: AtomicBool,
 }
 
 impl Family {
@@ -30,6 +32,7 @@ impl Family {
             members: Mutex::default(),
             outer,
             head_ended: SetOnce::new(),
+            is_given_up: AtomicBool::new(false),
         })
     }
 
@@ -56,16 +59,41 @@ impl Family {
             members.reserve(living);
         }
         members.push(Arc::downgrade(mailbox));
+        drop(members);
+        if self.head_ended.initialized() {
+            mailbox.terminate();
+        }
+    }
+
+    /// Returns the members that have not ended, and forgets the others.
+    fn living(&self) -> Vec<Arc<Mailbox>> {
+        let mut members = lock(&self.members);
+        members.retain(|it| it.upgrade().is_some_and(|it| !it.has_ended()));
+        members.iter().filter_map(Weak::upgrade).collect()
+    }
+
+    /// Notes the head's last end, and terminates the members. Those that join later end at once.
+    pub(crate) fn end(&self, reason: ExitReason) {
+        // A family has one head.
+        let _ = self.head_ended.set(reason);
+        self.living().iter().for_each(|it| it.terminate());
+    }
+
+    /// Waits until the head has ended for the last time, and all members have. Returns the head's reason.
+    pub(crate) async fn ended(&self) -> ExitReason {
+        let reason = self.head_ended.wait().await.clone();
+        self.end_members().await;
+        reason
     }
 
     /// Terminates the members and waits for their ends, also for those that they spawn meanwhile.
     pub(crate) async fn end_members(&self) {
         loop {
-            let members = take(&mut *lock(&self.members));
+            let members = self.living();
             if members.is_empty() {
                 return;
             }
-            Mailbox::end_all(members.iter().filter_map(Weak::upgrade).collect()).await;
+            Mailbox::end_all(members).await;
         }
     }
 }

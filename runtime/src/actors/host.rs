@@ -131,6 +131,16 @@ impl<A: Actor> Host<A> {
 
     /// Initializes a new actor. Returns false, as it is not terminated.
     fn initialize(&mut self) -> bool {
+        if let Some(conflict) = &self.declaration.conflict {
+            self.core.is_stopping = true;
+            #[expect(
+                clippy::panic,
+                reason = "it is a mistake in the program, and is printed even without a log"
+            )]
+            {
+                panic!("{conflict}");
+            }
+        }
         self.core.created = tokio::time::Instant::now();
         if let Some(actor) = &mut self.actor {
             actor.initialize(&mut Context::new(&mut self.core));
@@ -285,7 +295,7 @@ impl<A: Actor> Host<A> {
     /// Ends an actor that has panicked, and keeps its messages for the next one. Returns false if none will come.
     fn await_restart(&mut self) -> bool {
         let (node, ownership) = (self.core.node.clone(), self.core.ownership.clone());
-        if !matches!(ownership, Ownership::Head(_)) {
+        if !matches!(ownership, Ownership::Head(_)) || self.core.is_stopping {
             return false;
         }
         let (_, declared) = Declaration::<A>::of_actor();
@@ -395,8 +405,7 @@ impl<A: Actor> Drop for Host<A> {
     fn drop(&mut self) {
         self.end_actor();
         if let Ownership::Head(family) = &self.core.ownership {
-            // A family has one host.
-            let _ = family.head_ended.set(self.reason.clone());
+            family.end(self.reason.clone());
         }
     }
 }

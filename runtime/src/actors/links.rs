@@ -80,6 +80,10 @@ impl Links {
         self.linkers.insert(pair, Arc::downgrade(linker));
     }
 
+    pub(crate) fn remove(&mut self, linker: &ActorId, linked: &ActorId) {
+        self.linkers.swap_remove(&(linker.clone(), linked.clone()));
+    }
+
     /// Removes and returns the links of pending requests, which outlast a restart.
     pub(crate) fn take_requests(&mut self) -> Self {
         let all = std::mem::take(&mut self.linkers).into_iter();

@@ -11,7 +11,7 @@ use std::time::Instant;
 
 use actix::Recipient;
 use bytes::Bytes;
-use runtime_core::{Codec, Pid};
+use runtime_core::{ActorId, Codec, Pid};
 use tokio::sync::SetOnce;
 
 use crate::actors::hooks::{ActorAttachments, Marker};
@@ -20,6 +20,11 @@ use crate::actors::records::{Activity, Kind, Waiting};
 use crate::machine::limits::Limits;
 use crate::machine::sync::lock;
 use crate::remote::Origin;
+
+/// Number of full queues of other nodes that a full mailbox still takes, since they may have been on their way.
+const OVERFLOW_QUEUES: usize = 4;
+/// Approximate memory of a waiting event, without its body.
+const EVENT_BYTES: usize = 400;
 
 /// An event for an actor.
 pub(crate) enum Event {
@@ -310,6 +315,10 @@ impl Mailbox {
         (take(&mut state.links), take(&mut state.waiting))
     }
 
+    pub(crate) fn has_ended(&self) -> bool {
+        self.ended.initialized()
+    }
+
     /// Waits until the actor has ended.
     pub(crate) async fn ended(&self) -> ExitReason {
         self.ended.wait().await.clone()
@@ -330,10 +339,24 @@ impl Mailbox {
         }
     }
 
+    pub(crate) fn unlink(&self, linker: &ActorId) {
+        lock(&self.state).links.remove(linker, &self.pid.id);
+    }
+
     /// Returns whether the mailbox exceeds its limits, so that senders must wait.
     pub(crate) fn is_full(&self, limits: &Limits) -> bool {
         let state = lock(&self.state);
         state.waiting.len() > limits.mailbox || state.bytes > limits.mailbox_bytes
+    }
+
+    /// Returns whether the mailbox is so far beyond its limits that connections must wait.
+    pub(crate) fn overflows(&self, limits: &Limits) -> bool {
+        let (state, margin) = (
+            lock(&self.state),
+            limits.peer.saturating_mul(OVERFLOW_QUEUES),
+        );
+        state.waiting.len().saturating_sub(limits.mailbox) > margin / EVENT_BYTES
+            || state.bytes.saturating_sub(limits.mailbox_bytes) > margin
     }
 
     /// Returns the number of waiting events.

@@ -319,6 +319,14 @@ impl Node {
         }
     }
 
+    pub(crate) fn unlink(&self, linker: &ActorId, peer: &Pid) {
+        if peer.address != self.address() {
+            self.inner.peers.unlink(linker, peer);
+        } else if let Some(linked) = self.find(peer.id.as_str()) {
+            linked.unlink(linker);
+        }
+    }
+
     /// Replaces the connection to another node.
     pub(crate) fn reconnect(&self, address: SocketAddr, scope: LinkScope) {
         self.inner.peers.reconnect(address, scope);

@@ -122,8 +122,8 @@ impl<A: Actor> Context<'_, A> {
 }
 
 impl Node {
-    /// Sends a request at most once, and waits for its response. It first waits for [room](Self::room) in the queue
-    /// for another node. The [crate's example](crate) uses it.
+    /// Sends a request at most once, and waits for its response. If the receiver is on another node, it first waits for
+    /// [room](Self::room). The [crate's example](crate) uses it.
     ///
     /// # Errors
     ///

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use runtime_core::units::DurationText;
@@ -79,10 +80,11 @@ impl<A: Actor> Supervised<A> {
         self.supervisor.pid()
     }
 
-    /// Waits until the actor has stopped, or the supervisor has given up. Returns the last reason.
+    /// Waits until the actor has stopped, or the supervisor has given up, and the actor's children have ended. Returns
+    /// the last reason.
     pub async fn ended(&self) -> ExitReason {
-        let reason = self.family.head_ended.wait().await.clone();
-        if reason == ExitReason::Stopped {
+        let reason = self.family.ended().await;
+        if !self.family.is_given_up.load(Ordering::SeqCst) {
             // Both names are then free.
             self.supervisor.ended().await;
         }
@@ -92,12 +94,13 @@ impl<A: Actor> Supervised<A> {
 
 impl Node {
     /// Spawns the actor that `create` returns, and the supervisor `<id>-supervisor`, which starts a new one after
-    /// each panic. Before that, it ends the actor's [children](Context::spawn), and theirs.
+    /// each panic. Any end of the actor ends its [children](Context::spawn), and theirs. A restart waits for that.
     ///
     /// Messages and requests wait for the new actor, in their order. The one that caused the panic is not repeated.
     /// Links to the actor end with each panic, and so do the requests that it had begun.
     ///
-    /// The supervisor ends with an actor that stops. After it has given up, it stays on the page of the actors.
+    /// An actor that has stopped is not restarted, even if it panics afterwards, and its supervisor ends with it. A
+    /// supervisor that has given up stays on the page of the actors.
     ///
     /// ```
     /// use std::time::Duration;
@@ -134,19 +137,13 @@ impl Node {
         placement: Placement,
         restarts: Restarts,
     ) -> Result<Supervised<A>, SpawnError> {
-        Supervisor::spawn(
-            self,
-            id.into(),
-            create,
-            placement,
-            restarts,
-            Ownership::Free,
-        )
+        Supervisor::spawn(self, id.into(), create, placement, restarts, None)
     }
 }
 
 impl<A: Actor> Context<'_, A> {
-    /// Like [`Node::supervise`], for a [child](Self::spawn) of this actor.
+    /// Like [`Node::supervise`], for a [child](Self::spawn) of this actor. [`Actor::gave_up`] runs if the supervisor gives
+    /// up.
     ///
     /// # Errors
     ///
@@ -158,12 +155,36 @@ impl<A: Actor> Context<'_, A> {
         placement: Placement,
         restarts: Restarts,
     ) -> Result<Supervised<B>, SpawnError> {
-        let (node, ownership) = (self.node(), self.core.ownership.of_children());
-        Supervisor::spawn(node, id.into(), create, placement, restarts, ownership)
+        let me = self.handle();
+        let tell = move |child: Pid, reason| {
+            me.call_as("gave up", move |parent, context| {
+                parent.gave_up(&child, reason, context)
+            });
+        };
+        let parent = Parent {
+            ownership: self.core.ownership.of_children(),
+            tell_given_up: Box::new(tell),
+        };
+        Supervisor::spawn(
+            self.node(),
+            id.into(),
+            create,
+            placement,
+            restarts,
+            Some(parent),
+        )
     }
 }
 
+/// The actor that has spawned a supervisor.
+struct Parent {
+    /// The ownership of its children.
+    ownership: Ownership,
+    tell_given_up: Box<dyn FnOnce(Pid, ExitReason) + Send>,
+}
+
 struct Supervisor<A: Actor> {
+    parent: Option<Parent>,
     /// The actor's present start, or the next one after a panic.
     child: Handle<A>,
     family: Arc<Family>,
@@ -173,7 +194,6 @@ struct Supervisor<A: Actor> {
     count: u32,
     /// The timer that forgets them.
     recovery: Option<Timer>,
-    has_given_up: bool,
 }
 
 impl<A: Actor> Actor for Supervisor<A> {
@@ -191,28 +211,29 @@ impl<A: Actor> Actor for Supervisor<A> {
 }
 
 impl<A: Actor> Supervisor<A> {
-    /// Spawns an actor and its supervisor. `ownership` is that of the supervisor.
+    /// Spawns an actor and its supervisor.
     fn spawn(
         node: &Node,
         id: ActorId,
         mut create: impl FnMut() -> A + Send + 'static,
         placement: Placement,
         restarts: Restarts,
-        ownership: Ownership,
+        parent: Option<Parent>,
     ) -> Result<Supervised<A>, SpawnError> {
+        let ownership = (parent.as_ref()).map_or(Ownership::Free, |it| it.ownership.clone());
         let family = Family::new(ownership.family());
         let own_id = ActorId::new(format!("{id}-supervisor"));
         let head = Ownership::Head(Arc::clone(&family));
         let child = node.spawn_owned(id, create(), placement, head)?;
         let address = child.address();
         let supervisor = Self {
+            parent,
             child,
             family: Arc::clone(&family),
             create: Box::new(create),
             restarts,
             count: 0,
             recovery: None,
-            has_given_up: false,
         };
         let supervisor = (node.spawn_owned(own_id, supervisor, Placement::Here, ownership))
             .inspect_err(|_| node.terminate(address.pid()))?;
@@ -231,7 +252,7 @@ impl<A: Actor> Supervisor<A> {
     /// Ends the children of an actor that has panicked, or stops with an actor that has stopped.
     fn supervise(&mut self, reason: ExitReason, context: &mut Context<'_, Self>) {
         let Some(successor) = self.child.mailbox.successor() else {
-            if !self.has_given_up {
+            if !self.family.is_given_up.load(Ordering::SeqCst) {
                 context.stop();
             }
             return;
@@ -255,7 +276,8 @@ impl<A: Actor> Supervisor<A> {
             let trouble = format!("has given up after {count} restarts: {id} {reason}");
             error!("{} {trouble}", context.me().id);
             show(context, Some(trouble));
-            self.has_given_up = true;
+            self.family.is_given_up.store(true, Ordering::SeqCst);
+            self.tell_parent(context);
             return self.child.mailbox.signal(Event::Restart(Err(reason)));
         }
         let delay = self.restarts.delay(count);
@@ -264,6 +286,19 @@ impl<A: Actor> Supervisor<A> {
         let trouble = format!("restart {} of {limit}: {id} {reason}", self.count);
         show(context, Some(trouble));
         context.after(delay, Self::restart);
+    }
+
+    /// Tells the parent of the actor's last end, once its name is free.
+    fn tell_parent(&self, context: &mut Context<'_, Self>) {
+        let family = Arc::clone(&self.family);
+        context.run(
+            async move { family.ended().await },
+            |supervisor, reason, _| {
+                if let Some(parent) = supervisor.parent.take() {
+                    (parent.tell_given_up)(supervisor.child.pid().clone(), reason);
+                }
+            },
+        );
     }
 
     fn restart(&mut self, context: &mut Context<'_, Self>) {

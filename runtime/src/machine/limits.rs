@@ -21,7 +21,7 @@ pub struct Limits {
     pub body: usize,
     /// Maximum size of all request bodies together. Further requests get a 503.
     pub bodies: usize,
-    /// Time within which a request's body must arrive.
+    /// Time within which a request's body must arrive. A message has this time for each 64 KB.
     pub body_time: Duration,
     /// Maximum size of a request's head. Larger ones get a 431.
     pub head: usize,
@@ -38,11 +38,12 @@ pub struct Limits {
     /// Maximum size of records that wait for all readers together. Then streams end for which more
     /// than a megabyte waits.
     pub streams: usize,
-    /// Maximum number of events that wait for an actor. Then connections that bring more are not
-    /// read.
+    /// Maximum number of events that wait for an actor. Then its senders have [no room](crate::Node::has_room).
+    ///
+    /// A one-way connection that brings more is not read. One that serves both ways is, until the excess is four times
+    /// [`peer`](Self::peer). An event counts as 400 bytes.
     pub mailbox: usize,
-    /// Maximum size of messages that wait for an actor. Then connections that bring more are not
-    /// read.
+    /// Maximum size of messages that wait for an actor. It works as [`mailbox`](Self::mailbox) does.
     pub mailbox_bytes: usize,
     /// Maximum size of messages that wait for one peer. Further ones are dropped. Responses to requests still wait,
     /// until all peers together have half of their limit.
@@ -55,8 +56,8 @@ pub struct Limits {
     /// Maximum time without a response from a peer. Then its connection counts as broken. Longer than a
     /// master waits for the pings of a busy agent.
     ///
-    /// Heartbeats end a [link](crate::Context::link) to a dead machine within half of this time. A peer that is silent
-    /// for less than a third of it keeps its links.
+    /// Heartbeats end a [link](crate::Context::link) to a dead machine within half of this time. Links outlast a pause
+    /// of the peer of less than a third of it, and a loss of packets of less than an eighth.
     pub peer_silence: Duration,
     /// Time for which an idle connection to a peer is kept when no actor is linked over it.
     pub peer_idle: Duration,

@@ -41,6 +41,11 @@ pub trait Transport: AsyncRead + AsyncWrite + Send + Unpin + 'static {
     /// Waits until there may be something to read, or the end.
     fn poll_readable(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>>;
 
+    /// Returns the address of this end, if it is known.
+    fn local_address(&self) -> Option<SocketAddr> {
+        None
+    }
+
     /// Returns the certificate that the other side has shown, whether it was verified or not.
     fn peer_certificate(&self) -> Option<PeerCertificate> {
         None
@@ -60,6 +65,10 @@ pub struct PeerCertificate {
 }
 
 impl Transport for TcpStream {
+    fn local_address(&self) -> Option<SocketAddr> {
+        self.local_addr().ok()
+    }
+
     fn poll_readable(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.poll_read_ready(cx)
     }

@@ -86,6 +86,17 @@ macro_rules! delegate {
 }
 
 impl Transport for Socket {
+    fn local_address(&self) -> Option<SocketAddr> {
+        match self {
+            Self::Real(stream) => stream.local_addr().ok(),
+            #[cfg(feature = "tls")]
+            Self::Encrypted(stream) => stream.get_ref().0.local_addr().ok(),
+            Self::Domain(_) => None,
+            #[cfg(feature = "simulator")]
+            Self::Simulated(stream) => stream.local_addr().ok(),
+        }
+    }
+
     #[cfg(feature = "tls")]
     fn peer_certificate(&self) -> Option<PeerCertificate> {
         PeerCertificate::of(self)

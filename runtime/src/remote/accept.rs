@@ -7,12 +7,13 @@ use std::sync::atomic::Ordering;
 
 use bytes::BytesMut;
 use runtime_core::libprocess::{Handshake, Incoming, MessageReader, SWITCHED};
+use runtime_core::pid::Alias;
 use runtime_core::{Message as _, Pid};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 
 use super::Peers;
 use super::control::Confirm;
-use super::identity::{address_of, digest};
+use super::identity::{address_of, digest, for_address, is_proved};
 use super::reader::{Check, Reader};
 use super::state::{End, Mode, Peer, State};
 use super::table::Table;
@@ -42,19 +43,35 @@ impl Peers {
     /// Returns whether this node accepts the handshake of a message.
     pub(crate) fn accepts(&self, handshake: &Handshake, message: &Incoming) -> bool {
         let is_fitting = |from: &Pid| match handshake.key {
-            Some(_) => from.address.port() == 0 && !self.requires_ports.load(Ordering::Relaxed),
+            Some(key) => {
+                from.address.port() == 0
+                    && !self.requires_ports.load(Ordering::Relaxed)
+                    && is_proved(key, handshake.proof.as_ref())
+            }
             None => from.address.port() != 0,
         };
         !self.is_one_way.load(Ordering::Relaxed) && message.from.pid().is_some_and(is_fitting)
     }
 
-    /// Adds a connection whose first message names the address `claimed`.
+    /// Returns the alias of a node without a port that has dialled neither this node's address nor the socket's `local`
+    /// one. The way may be a forwarded port, but also a third node that passes the handshake on. So this connection
+    /// must not attract the messages for the node's own address.
+    pub(super) fn alias(&self, handshake: &Handshake, local: Option<SocketAddr>) -> Option<Alias> {
+        let (key, dialled) = (handshake.key?, handshake.proof?.dialled);
+        let canonical = |it: SocketAddr| (it.ip().to_canonical(), it.port());
+        let mut own = local.into_iter().chain([self.me.address]).map(canonical);
+        (!own.any(|it| it == canonical(dialled))).then(|| Alias {
+            own: address_of(key),
+            known_as: address_of(for_address(key, dialled)),
+        })
+    }
+
+    /// Adds a connection with the node that is known by `address`.
     pub(crate) fn accept(
         self: &Arc<Self>,
-        claimed: SocketAddr,
+        address: SocketAddr,
         handshake: Option<Handshake>,
     ) -> Accepted {
-        let address = handshake.and_then(|it| it.key).map_or(claimed, address_of);
         let mut table = lock(&self.table);
         let peer = Peer::new(address, table.next_number(), false, handshake);
         table.add_accepted(&peer);
@@ -139,7 +156,7 @@ impl Accepted {
         first: Incoming,
         socket: impl AsyncRead + AsyncWrite,
         (buffer, parser): (&mut BytesMut, &mut MessageReader),
-        remote: SocketAddr,
+        (remote, alias): (SocketAddr, Option<Alias>),
         check: Check<'_>,
     ) {
         let (peers, peer) = (&self.peers, &self.peer);
@@ -155,7 +172,7 @@ impl Accepted {
         let (superseded, route) = (std::mem::take(&mut self.superseded), self.route.take());
         let read = async {
             peer.hold_back(catch_up(peers, superseded, route)).await;
-            let reader = Reader::new(peers, peer, remote, check);
+            let reader = Reader::new(peers, peer, remote, check).with_alias(alias);
             reader.run(Some(first), input, buffer, parser).await
         };
         self.end = peers.drive(peer, read, output, &mut self.batch).await;

@@ -64,7 +64,7 @@ impl Peers {
             }
             let mut rest = batch.as_slice();
             while output.write_buf(&mut rest).await? > 0 && !rest.is_empty() {
-                lock(&peer.state).written = Instant::now();
+                lock(&peer.state).note_partial_write();
             }
             if !rest.is_empty() {
                 return Err(io::ErrorKind::WriteZero.into());

@@ -19,6 +19,10 @@ pub(super) enum Signal {
     Busy,
     /// Ends the connection, behind the last message.
     Close,
+    /// Asks to send this actor nothing further for now. Releases up to 1.13 ignore it.
+    Full(String),
+    /// Ends that.
+    Room(String),
 }
 
 /// Asks a node whether it has made a connection to the sender. The response is 200 if it has.
@@ -37,7 +41,10 @@ runtime_core::message!(Signal = "runtime.Signal", Confirm = "runtime.Confirm");
 /// The name of the message that [`Peers::confirm`](super::Peers::confirm) handles.
 pub(crate) const CONFIRM: &str = Confirm::NAME;
 
+/// The name of signals.
+pub(crate) const SIGNAL: &str = Signal::NAME;
+
 /// Returns whether nodes handle the messages of this name themselves.
 pub(crate) fn is_control_message(name: &str) -> bool {
-    [Link::NAME, Exit::NAME, Signal::NAME, CONFIRM, Refused::NAME].contains(&name)
+    [Link::NAME, Exit::NAME, SIGNAL, CONFIRM, Refused::NAME].contains(&name)
 }

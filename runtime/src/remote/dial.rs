@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 
 use bytes::BytesMut;
 use runtime_core::Pid;
-use runtime_core::libprocess::{FirstResponse, Handshake, MessageReader};
+use runtime_core::libprocess::{FirstResponse, MessageReader};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
 use tracing::warn;
@@ -113,10 +113,7 @@ impl Peers {
         let number = table.next_number();
         let is_two_way = !self.is_one_way.load(Ordering::Relaxed)
             && (opening != Opening::OneWay || !self.has_port());
-        let handshake = is_two_way.then(|| {
-            let key = (!self.has_port()).then(|| self.identity.key());
-            Handshake::new(self.identity.token(to), number, key)
-        });
+        let handshake = is_two_way.then(|| self.identity.handshake(to, number, self.has_port()));
         let peer = Peer::new(to, number, true, handshake);
         let (place, evicted) = self.places.take_anyway(None);
         lock(&peer.state).place = Some(place);

@@ -1,37 +1,90 @@
 //! The secrets by which a node proves that a connection, or an address without a port, is its own.
+//!
+//! The address of a node without a port follows from its public key. It signs each address that it dials, so the node
+//! there can't show its handshake to a third one.
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 
 use chacha20::ChaCha20Rng;
+use ed25519_compact::{KeyPair, PublicKey, Seed, Signature};
 use rand::{Rng as _, SeedableRng as _};
+use runtime_core::libprocess::{Handshake, Proof};
 
 /// The first byte of an address without a port, as of unique local addresses.
 const ADDRESS_PREFIX: u128 = 0xfd << 120;
+/// The first four bytes of a key that needs a [`Proof`]. The keys of releases up to 1.13 are random, and have none.
+const SIGNED_PREFIX: u128 = 0x5349_474e;
 
-/// A node's secret. It lasts until the node restarts, and never leaves it.
-#[derive(Clone, Copy)]
-pub(crate) struct Identity(pub(crate) u128);
+/// A node's secrets. They last until the node restarts, and never leave it.
+pub(crate) struct Identity {
+    secret: u128,
+    /// Set on a node without a port.
+    keys: Option<KeyPair>,
+}
 
 impl Identity {
-    /// Returns the token of the connections to an address. It tells nothing about those for other addresses.
-    pub(super) fn token(self, to: SocketAddr) -> u128 {
-        let ip = match to.ip() {
-            IpAddr::V4(ip) => ip.to_ipv6_mapped(),
-            IpAddr::V6(ip) => ip,
+    /// Creates an identity. `signs` costs a key pair, which only a node without a port needs.
+    pub(crate) fn new(secret: u128, signs: bool) -> Self {
+        // As IP addresses, these purposes are multicast ones. So no token is derived from the same numbers.
+        let key_pair = || {
+            KeyPair::from_seed(Seed::new(join(
+                [1, 2].map(|it| derive(secret, u128::MAX - it)),
+            )))
         };
-        derive(derive(self.0, ip.to_bits()), to.port().into())
+        let keys = signs.then(key_pair);
+        Self { secret, keys }
     }
 
-    /// Returns the key that a node without a port shows to the nodes that it connects to.
-    pub(super) fn key(self) -> u128 {
-        // As an IP address, these bits are a multicast one. So no token is derived from the same number.
-        derive(self.0, u128::MAX)
+    /// Returns the handshake of a connection to an address.
+    pub(super) fn handshake(&self, to: SocketAddr, serial: u64, has_port: bool) -> Handshake {
+        let key = (!has_port).then(|| self.key());
+        let mut handshake = Handshake::new(for_address(self.secret, to), serial, key);
+        handshake.proof = self.keys.as_ref().map(|keys| Proof {
+            dialled: to,
+            public_key: *keys.pk,
+            signature: *keys.sk.sign(signed_text(to), None),
+        });
+        handshake
     }
 
     /// Returns the address of a node without a port.
-    pub(crate) fn address(self) -> SocketAddr {
+    pub(crate) fn address(&self) -> SocketAddr {
         address_of(self.key())
     }
+
+    fn key(&self) -> u128 {
+        match &self.keys {
+            Some(keys) => key_of(&keys.pk),
+            None => derive(self.secret, u128::MAX),
+        }
+    }
+}
+
+/// Returns whether a handshake proves that a key is its sender's own.
+pub(super) fn is_proved(key: u128, proof: Option<&Proof>) -> bool {
+    let Some(proof) = proof else {
+        return key >> 96 != SIGNED_PREFIX;
+    };
+    let (public_key, text) = (PublicKey::new(proof.public_key), signed_text(proof.dialled));
+    key == key_of(&public_key)
+        && (public_key.verify(text, &Signature::new(proof.signature))).is_ok()
+}
+
+fn signed_text(dialled: SocketAddr) -> String {
+    format!("libprocess-two-way {dialled}")
+}
+
+fn key_of(public_key: &[u8; 32]) -> u128 {
+    SIGNED_PREFIX << 96 | first_output(*public_key) >> 32
+}
+
+/// Returns the number that belongs to a secret at one address. It tells nothing about those for other addresses.
+pub(super) fn for_address(secret: u128, address: SocketAddr) -> u128 {
+    let ip = match address.ip() {
+        IpAddr::V4(ip) => ip.to_ipv6_mapped(),
+        IpAddr::V6(ip) => ip,
+    };
+    derive(derive(secret, ip.to_bits()), address.port().into())
 }
 
 /// Returns the address of the node that has this key. The key can't be found from the address.
@@ -45,11 +98,20 @@ pub(super) fn digest(secret: u128) -> u128 {
     derive(secret, 0)
 }
 
-/// Returns the first output of ChaCha20 under a key of both numbers. Unlike `StdRng`, it is the same in all releases.
 fn derive(secret: u128, purpose: u128) -> u128 {
-    let (mut seed, mut output) = ([0; 32], [0; 16]);
-    seed.copy_from_slice([secret.to_le_bytes(), purpose.to_le_bytes()].as_flattened());
-    ChaCha20Rng::from_seed(seed).fill_bytes(&mut output);
+    first_output(join([secret, purpose]))
+}
+
+fn join(numbers: [u128; 2]) -> [u8; 32] {
+    let mut bytes = [0; 32];
+    bytes.copy_from_slice(numbers.map(u128::to_le_bytes).as_flattened());
+    bytes
+}
+
+/// Returns the first output of ChaCha20 under a key. Unlike `StdRng`, it is the same in all releases.
+fn first_output(key: [u8; 32]) -> u128 {
+    let mut output = [0; 16];
+    ChaCha20Rng::from_seed(key).fill_bytes(&mut output);
     u128::from_le_bytes(output)
 }
 

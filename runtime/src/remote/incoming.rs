@@ -21,7 +21,9 @@ use crate::actors::mailbox::{Body, Mailbox};
 use crate::actors::node::Node;
 use crate::actors::records::Reason;
 use crate::machine::platform::Transport;
+use crate::remote::arrival::Arrival;
 use crate::remote::control::{CONFIRM, is_control_message};
+use crate::remote::identity::address_of;
 use crate::remote::links::RemoteLinks;
 use crate::remote::places::{Place, Use};
 use crate::remote::{Accepted, Origin, Reader};
@@ -117,11 +119,17 @@ impl<'n, S: Transport> Connection<'n, S> {
         &mut self,
         (handshake, first, remote): (Handshake, Incoming, SocketAddr),
     ) {
-        let claimed = first.from.pid().map_or(remote, |it| it.address);
-        let accepted = self.node.inner.peers.accept(claimed, Some(handshake));
+        let peers = &self.node.inner.peers;
+        let alias = peers.alias(&handshake, self.socket.local_address());
+        let address = match (alias, handshake.key) {
+            (Some(alias), _) => alias.known_as,
+            (None, Some(key)) => address_of(key),
+            (None, None) => first.from.pid().map_or(remote, |it| it.address),
+        };
+        let accepted = peers.accept(address, Some(handshake));
         let (input, check) = ((&mut self.buffer, &mut self.reader), self.check);
         let check = |_: &Node, message: &Incoming| check(message);
-        (accepted.serve(first, &mut self.socket, input, remote, &check)).await;
+        (accepted.serve(first, &mut self.socket, input, (remote, alias), &check)).await;
     }
 
     /// Returns the socket, and the bytes that were read from it after the last message.
@@ -138,8 +146,7 @@ impl<'n, S: Transport> Connection<'n, S> {
     /// Reads messages and delivers them to actors.
     async fn read_messages(&mut self) -> io::Result<End> {
         let mut held = self.node.bodies().hold();
-        // Time at which the present request began. `None` between requests.
-        let mut began = None;
+        let mut arrival = Arrival::default();
         let mut is_first = true;
         // Number of bytes of the last read.
         let mut last_read = 0;
@@ -149,7 +156,7 @@ impl<'n, S: Transport> Connection<'n, S> {
                     mut message,
                     keep_alive,
                 }) => {
-                    (began, is_first) = (None, false);
+                    (arrival, is_first) = (Arrival::default(), false);
                     self.note(Use::Calls);
                     let handshake = message.as_mut().ok().and_then(|it| self.handshake(it));
                     if let Ok(Err(reason)) = message.as_ref().map(self.check) {
@@ -179,7 +186,7 @@ impl<'n, S: Transport> Connection<'n, S> {
                         self.buffer = BytesMut::new();
                         is_first.then(|| Instant::now() + self.node.limits().keep_alive)
                     } else {
-                        Some(*began.get_or_insert_with(Instant::now) + self.request_time())
+                        Some(arrival.deadline(last_read, &self.reader, self.node.limits()))
                     };
                     if !held.set(self.buffer.len() + self.reader.body_bytes()) {
                         self.refuse(503, "Too many large requests at once. Try again.");
@@ -229,16 +236,6 @@ impl<'n, S: Transport> Connection<'n, S> {
     fn note(&mut self, purpose: Use) {
         if let Some(place) = &mut self.place {
             place.note(purpose);
-        }
-    }
-
-    /// Returns the time within which the present request must arrive.
-    fn request_time(&self) -> Duration {
-        let limits = self.node.limits();
-        if self.reader.is_in_body() {
-            limits.body_time
-        } else {
-            limits.head_time
         }
     }
 

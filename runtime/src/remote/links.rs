@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
 use super::Peer;
+use crate::actors::hooks::CheckSenders as _;
 use crate::actors::links::ExitReason;
 use crate::actors::mailbox::Mailbox;
 use crate::actors::node::Node;
@@ -57,7 +58,17 @@ impl RemoteLinks {
         let handled = match message.name.as_str() {
             Link::NAME => Link::decode(codec, body).map(|it| self.add(node, peer, to, it.node)),
             Exit::NAME => Exit::decode(codec, body).map(|it| {
-                let actor = Pid::new(from.id.clone(), it.node);
+                // A node without a port may have an alias, which it doesn't know.
+                let address = if it.node.port() == 0 {
+                    peer.address
+                } else {
+                    it.node
+                };
+                if node.checks_senders() && address.ip() != peer.address.ip() {
+                    // The certificate was checked for another machine.
+                    return node.dropped(to.as_str(), Exit::NAME, from, Reason::BadSender);
+                }
+                let actor = Pid::new(from.id.clone(), address);
                 (node.inner.peers).end_links(&actor, &it.reason, it.restarts);
             }),
             Refused::NAME => Refused::decode(codec, body).map(|it| node.take_refusal(from, to, it)),

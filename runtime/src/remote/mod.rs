@@ -2,7 +2,7 @@
 //!
 //! Each address has at most one *route*: the connection on which its messages leave. Two of our nodes agree in the first
 //! message that a connection serves both ways. Responses, refusals and exits then return on it. It becomes the route back
-//! only when the other node has proved its address. A node without a port proves it by a key. Any other node is asked at
+//! only when the other node has proved its address. A node without a port proves it by a signature. Any other node is asked at
 //! its port whether the connection is its own.
 //!
 //! | file | job |
@@ -11,11 +11,13 @@
 //! | `listener.rs`, `incoming.rs` | accept a connection, and read it while it serves one way |
 //! | `dial.rs`, `accept.rs` | start a connection that may serve both ways |
 //! | `connection.rs`, `reader.rs`, `watch.rs` | write, read and watch it, whoever has started it |
+//! | `pressure.rs` | tells senders of full mailboxes |
 //!
 //! Messages name their own senders, so anybody can make a node connect to any address by asking for
 //! a response. Therefore all dialled connections share one client's [`Places`], until they are linked.
 
 mod accept;
+mod arrival;
 pub(crate) mod bodies;
 mod connection;
 pub(crate) mod control;
@@ -25,6 +27,7 @@ pub(crate) mod incoming;
 pub(crate) mod links;
 pub(crate) mod listener;
 pub(crate) mod places;
+mod pressure;
 mod queue;
 mod reader;
 mod sending;
@@ -37,6 +40,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
+use runtime_core::pid::Alias;
 use runtime_core::{ActorId, Pid};
 
 pub(crate) use self::accept::Accepted;
@@ -96,12 +100,14 @@ pub(crate) struct Origin {
     pub(crate) ip: IpAddr,
     /// The way back for refusals. It leads nowhere unless the connection serves both ways.
     peer: Weak<Peer>,
+    /// Set if its node is not known by its own address.
+    pub(crate) alias: Option<Arc<Alias>>,
 }
 
 impl Origin {
     pub(crate) fn one_way(ip: IpAddr) -> Self {
-        let peer = Weak::new();
-        Self { ip, peer }
+        let (peer, alias) = (Weak::new(), None);
+        Self { ip, peer, alias }
     }
 }
 
@@ -167,20 +173,13 @@ impl Peers {
         self.me.address.port() != 0
     }
 
-    /// Returns whether the queue for a node is at most half full.
-    pub(crate) fn has_room(&self, address: SocketAddr) -> bool {
-        let Some(route) = self.existing_route(address) else {
-            return true;
-        };
-        let queue = &lock(&route.state).queue;
-        let (own, all) = (queue.bytes(), self.totals.waiting.load(Ordering::Relaxed));
-        // After a drop, the queue's limit is halved until it accepts another message.
-        own == 0
-            || (own <= self.limits.peer / 2 && all <= self.limits.peers / 2 && !queue.is_full())
-    }
-
     fn existing_route(&self, address: SocketAddr) -> Option<Arc<Peer>> {
         lock(&self.table).routes.get(&address).cloned()
+    }
+
+    /// Returns whether a request of this asker has come on a connection, and has no response yet.
+    pub(crate) fn has_request(&self, asker: &Pid) -> bool {
+        lock(&self.table).has_request(asker)
     }
 
     /// Counts a message to a party that is no actor.
@@ -203,13 +202,6 @@ impl Peers {
         }
         for peer in ordered(&self.table, Peer::is_writable) {
             peer.flushed().await;
-        }
-    }
-
-    /// Waits until all messages for one node have been written or lost.
-    pub(crate) async fn flush_one(&self, address: SocketAddr) {
-        if let Some(route) = self.existing_route(address) {
-            route.flushed().await;
         }
     }
 

@@ -9,21 +9,24 @@ use std::sync::Arc;
 
 use bytes::BytesMut;
 use runtime_core::libprocess::{self, Incoming, MessageReader, Received};
+use runtime_core::pid::Alias;
 use runtime_core::{Message as _, Pid};
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::time::{Instant, timeout_at};
 use tracing::warn;
 
+use super::arrival::Arrival;
 use super::connection::KEPT_BUFFER_BYTES;
 use super::control::{Signal, is_control_message};
 use super::links::RemoteLinks;
+use super::pressure::FullMailboxes;
 use super::state::{End, Peer};
 use super::{Origin, Peers};
 use crate::actors::node::Node;
 use crate::actors::records::Reason;
 use crate::actors::request::is_request;
 use crate::machine::sync::lock;
-use crate::remote::incoming::{BAD_SENDER, READ_BYTES, deliver_from, sender, wait_for_room};
+use crate::remote::incoming::{BAD_SENDER, READ_BYTES, deliver_from, sender};
 
 /// Decides whether a connection may bring a message. Returns the reason if not.
 pub(crate) type Check<'a> = &'a (dyn Fn(&Node, &Incoming) -> Result<(), String> + Sync);
@@ -35,7 +38,9 @@ pub(crate) struct Reader<'a> {
     /// The socket's other end.
     remote: SocketAddr,
     check: Check<'a>,
+    alias: Option<Arc<Alias>>,
     links: RemoteLinks,
+    full: FullMailboxes,
     /// Whether the last read has brought a message of an actor.
     has_delivered: bool,
 }
@@ -52,9 +57,16 @@ impl<'a> Reader<'a> {
             peer,
             remote,
             check,
+            alias: None,
             links: RemoteLinks::default(),
+            full: FullMailboxes::default(),
             has_delivered: false,
         }
+    }
+
+    pub(super) fn with_alias(self, alias: Option<Alias>) -> Self {
+        let alias = alias.map(Arc::new);
+        Self { alias, ..self }
     }
 
     /// Gives a sender without a port the IP address of its connection, so that its certificate is checked for that.
@@ -76,8 +88,7 @@ impl<'a> Reader<'a> {
     ) -> io::Result<End> {
         let limits = &self.peers.limits;
         let mut held = self.peers.node().map(|node| node.bodies().hold());
-        // Time at which the present message began. `None` between messages.
-        let mut began = None;
+        let (mut arrival, mut length) = (Arrival::default(), 0);
         loop {
             // A node that was dropped has no receivers, but may still have messages to write.
             if let Some(node) = self.peers.node() {
@@ -85,7 +96,7 @@ impl<'a> Reader<'a> {
                     Some(first) => Some(first),
                     None => self.parse(&node, parser, buffer)?,
                 } {
-                    began = None;
+                    arrival = Arrival::default();
                     if self.take(&node, message).await? {
                         return Ok(End::Idle);
                     }
@@ -98,18 +109,13 @@ impl<'a> Reader<'a> {
             }
             let is_between = parser.is_between_messages(buffer);
             self.note_progress(!is_between);
-            let length = if is_between {
+            length = if is_between {
                 if buffer.capacity() > KEPT_BUFFER_BYTES {
                     *buffer = BytesMut::new();
                 }
                 receive(&mut input, buffer).await?
             } else {
-                let limit = if parser.is_in_body() {
-                    limits.body_time
-                } else {
-                    limits.head_time
-                };
-                let deadline = *began.get_or_insert_with(Instant::now) + limit;
+                let deadline = arrival.deadline(length, parser, limits);
                 timeout_at(deadline, receive(&mut input, buffer)).await??
             };
             if length == READ_BYTES && self.peers.platform.has_threads() {
@@ -156,18 +162,17 @@ impl<'a> Reader<'a> {
     /// Checks a message, and handles it or puts it into its receiver's mailbox. Returns whether the connection ends.
     async fn take(&mut self, node: &Node, mut message: Incoming) -> io::Result<bool> {
         let (peers, peer, ip) = (self.peers, self.peer, self.remote.ip());
-        // A signal concerns only its connection, so its sender doesn't matter.
-        if message.name == Signal::NAME {
-            // A later release may have further signals.
-            let signal = Signal::decode(message.codec, &message.body);
-            return Ok(signal.is_ok_and(|it| peers.handle_signal(peer, it)));
-        }
         let lacks_port = peer.address.port() == 0;
         if lacks_port {
             Self::locate_sender(&mut message, ip.to_canonical());
         }
         let denied = |reason: &str| io::Error::new(io::ErrorKind::PermissionDenied, reason);
         (self.check)(node, &message).map_err(|reason| denied(&reason))?;
+        if message.name == Signal::NAME {
+            // A later release may have further signals.
+            let signal = Signal::decode(message.codec, &message.body);
+            return Ok(signal.is_ok_and(|it| peers.handle_signal(peer, it)));
+        }
         let from = match message.from.pid() {
             Some(from) if lacks_port && from.address.port() == 0 => {
                 Some(Pid::new(from.id.clone(), peer.address))
@@ -187,13 +192,13 @@ impl<'a> Reader<'a> {
                 lock(&peers.table).add_request(&from, peer);
             }
             self.has_delivered = true;
-            let peer = Arc::downgrade(peer);
-            deliver_from(node, from, message, Origin { ip, peer })
+            let (peer, alias) = (Arc::downgrade(peer), self.alias.clone());
+            deliver_from(node, from, message, Origin { ip, peer, alias })
         };
         if let Some(mailbox) = mailbox
             && mailbox.is_full(node.limits())
         {
-            peer.hold_back(wait_for_room(node, &mailbox)).await;
+            self.full.report(node, peer, &mailbox).await;
         }
         Ok(false)
     }

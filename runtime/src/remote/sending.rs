@@ -88,11 +88,13 @@ impl Peers {
     /// Returns the connection of the request that a message responds to, or else the route to its receiver.
     fn connection_for(self: &Arc<Self>, table: &mut Table, to: &Pid, codec: Codec) -> Arc<Peer> {
         let is_response = is_request(to.id.as_str());
-        if is_response && let Some(peer) = table.remove_request(to) {
+        let came_two_way = is_response && table.has_request(to);
+        if came_two_way && let Some(peer) = table.remove_request(to) {
             return peer;
         }
-        // Mesos' protocols, and askers that came one way, expect a connection for each direction.
-        let opening = if is_response || codec == Codec::Protobuf {
+        // Mesos' protocols, and askers that came one way, expect a connection for each direction. A late response to any
+        // other asker must not make such a route, which would stay for all later messages.
+        let opening = if (is_response && !came_two_way) || codec == Codec::Protobuf {
             Opening::OneWay
         } else {
             Opening::Any
@@ -199,6 +201,13 @@ impl Peers {
         let mut state = lock(&route.state);
         if state.link(linker, actor, scope) {
             self.ask_for_exit(&route, &mut state, &actor.id);
+        }
+    }
+
+    /// Removes the link from an actor of this node to one of another.
+    pub(crate) fn unlink(&self, linker: &ActorId, actor: &Pid) {
+        if let Some(route) = lock(&self.table).routes.get(&actor.address) {
+            lock(&route.state).unlink(linker, &actor.id);
         }
     }
 

@@ -10,6 +10,7 @@ use runtime_core::{ActorId, Pid};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use super::pressure::FullActors;
 use super::queue::Queue;
 use super::view::PeerView;
 use crate::actors::links::{ExitReason, LinkScope, Links};
@@ -81,6 +82,8 @@ pub(super) struct State {
     pub(super) remote_links: IndexMap<ActorId, SocketAddr>,
     /// The actors whose dropped messages have been reported since the queue last took a message.
     pub(super) gaps: IndexSet<ActorId>,
+    /// The peer's actors whose mailboxes it has reported as full.
+    pub(super) full_actors: FullActors,
     /// Set on a dialled connection. The server keeps the place of an accepted one.
     pub(super) place: Option<Place>,
     pub(super) is_connected: bool,
@@ -139,6 +142,7 @@ impl Peer {
             had_node_links: false,
             remote_links: IndexMap::new(),
             gaps: IndexSet::new(),
+            full_actors: FullActors::default(),
             place: None,
             is_connected: !is_dialled,
             used: now,
@@ -293,6 +297,14 @@ impl State {
         is_new
     }
 
+    /// Removes the links of either scope from one actor to another.
+    pub(super) fn unlink(&mut self, linker: &ActorId, linked: &ActorId) {
+        self.node_links.remove(linker, linked);
+        if let Some(links) = self.actor_links.get_mut(linked) {
+            links.remove(linker, linked);
+        }
+    }
+
     /// Returns the actors with links of [`LinkScope::Actor`], and forgets those whose linkers have ended.
     pub(super) fn linked_actors(&mut self) -> Vec<ActorId> {
         self.actor_links.retain(|_, links| !links.is_empty());
@@ -306,15 +318,27 @@ impl State {
         }
     }
 
-    /// Returns whether nothing waits and no living actor of this node is linked.
+    /// Returns whether no message or sender waits, and no living actor of this node is linked.
     pub(super) fn is_unused(&mut self) -> bool {
-        self.queue.bytes() == 0 && self.node_links.is_empty() && self.linked_actors().is_empty()
+        self.queue.bytes() == 0
+            && self.full_actors.is_empty()
+            && self.node_links.is_empty()
+            && self.linked_actors().is_empty()
     }
 
     /// Notes that bytes have arrived, which shows that the peer is alive.
     pub(super) fn hear(&mut self) {
         self.unanswered = None;
         self.heartbeats.has_heard = true;
+    }
+
+    /// Notes that the socket has taken a part of a large write. Without heartbeats, only that shows that the peer is
+    /// alive, since it responds when it has the whole message.
+    pub(super) fn note_partial_write(&mut self) {
+        self.written = Instant::now();
+        if matches!(self.mode, Mode::OneWay | Mode::Proposed) {
+            self.unanswered = Some(self.written);
+        }
     }
 
     /// Counts a linked connection for its peer's address, so that a flood of other connections can't evict it. This

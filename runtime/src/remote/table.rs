@@ -76,6 +76,10 @@ impl Table {
         }
     }
 
+    pub(super) fn has_request(&self, asker: &Pid) -> bool {
+        self.requests.iter().any(|it| it.contains_key(asker))
+    }
+
     /// Forgets a request. Returns its connection, if that still takes messages.
     pub(super) fn remove_request(&mut self, asker: &Pid) -> Option<Arc<Peer>> {
         let peer = self.requests.iter_mut().find_map(|it| it.remove(asker))?;

@@ -23,6 +23,9 @@ use crate::machine::sync::lock;
 const BEATS_PER_SILENCE: u32 = 12;
 /// Number of heartbeats for which a ping may stay unanswered. The ping leaves at most two heartbeats after the last sign
 /// of life. So a dead machine is noticed within six, which is half of the silence.
+///
+/// TCP doubles its delay with each repetition, so a ping can arrive twice as late as a loss of packets ends. Only a loss
+/// of well below two heartbeats is sure to be survived.
 const UNANSWERED_BEATS: u32 = 4;
 /// Interval between two checks of a connection of Mesos' protocols, in heartbeats. Longer, since a master has one such
 /// connection for each agent.
@@ -148,7 +151,7 @@ impl Peers {
         self.signal(peer, state, &Signal::Pong(state.heartbeats.received));
     }
 
-    fn signal(&self, peer: &Peer, state: &mut State, signal: &Signal) {
+    pub(super) fn signal(&self, peer: &Peer, state: &mut State, signal: &Signal) {
         self.push_own(peer, state, &self.me, &self.me.id, signal);
     }
 
@@ -231,6 +234,8 @@ impl Peers {
                 }
                 return true;
             }
+            (Signal::Full(id), _) => state.full_actors.add(&id),
+            (Signal::Room(id), _) => state.full_actors.remove(&id),
             (Signal::Idle | Signal::Busy | Signal::Close, _) => {}
         }
         peer.changed.notify_waiters();

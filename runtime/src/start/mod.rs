@@ -101,7 +101,7 @@ impl Node {
         };
         let parts = Parts {
             address,
-            identity: Identity(config.world.secret()),
+            identity: Identity::new(config.world.secret(), address.port() == 0),
             require_peer_address_match: config.require_peer_address_match,
             limits: config.limits.clone(),
             filter: config.filter.take().or_else(|| config.world.filter()),

@@ -6,19 +6,24 @@ use runtime_core::Message as _;
 use runtime_core::libprocess::{Incoming, Peer};
 use tracing::warn;
 
+use super::Network;
 use crate::actors::hooks::CheckSenders;
 use crate::actors::node::Node;
 use crate::actors::request::{NoResponse, is_request};
 use crate::machine::metrics::{Counter, Metrics};
 use crate::machine::platform::PeerCertificate;
-use crate::remote::control::is_control_message;
+use crate::remote::control::{SIGNAL, is_control_message};
 
 /// Decides whether the owner of a certificate may send the named message. Returns the reason if not.
 type MessageGuard = dyn Fn(&PeerCertificate, &str) -> Result<(), String> + Send + Sync;
 
+/// Decides whether the owner of a certificate may send the messages that nodes handle themselves.
+type LinkGuard = dyn Fn(&PeerCertificate) -> Result<(), String> + Send + Sync;
+
 /// The functions by which a node's owner decides about senders.
 pub(super) struct Guards {
     messages: OnceLock<Box<MessageGuard>>,
+    links: OnceLock<Box<LinkGuard>>,
     refused: Counter,
 }
 
@@ -26,8 +31,34 @@ impl Guards {
     pub(super) fn new(metrics: &Metrics) -> Self {
         Self {
             messages: OnceLock::new(),
+            links: OnceLock::new(),
             refused: metrics.counter("runtime/messages_refused"),
         }
+    }
+
+    /// Checks that a message came with a certificate for its sender's address, and that its guard lets it pass.
+    fn check(
+        &self,
+        certificate: Option<&PeerCertificate>,
+        message: &Incoming,
+    ) -> Result<(), String> {
+        let guard_links = |certificate| self.links.get().map_or(Ok(()), |it| it(certificate));
+        // A signal concerns only its connection, so its sender's address doesn't matter.
+        if message.name == SIGNAL {
+            return certificate.map_or(Ok(()), guard_links);
+        }
+        let certificate = certificate.ok_or("A message needs a client certificate.")?;
+        if !matches!(&message.from, Peer::Resolved(from) if certificate.addresses.contains(&from.address.ip()))
+        {
+            return Err(
+                "The client's certificate is not for the IP address of the sender.".to_owned(),
+            );
+        }
+        let ends_request = message.name == NoResponse::NAME && is_request(message.to.as_str());
+        if is_control_message(&message.name) || ends_request {
+            return guard_links(certificate);
+        }
+        (self.messages.get()).map_or(Ok(()), |guard| guard(certificate, &message.name))
     }
 }
 
@@ -40,12 +71,22 @@ impl Node {
 
     /// Makes all messages of other nodes need a certificate for their sender's address, and lets `guard` decide about
     /// them. It gets the certificate and the message's name, and returns the reason for a refusal. Only the first
-    /// guard counts. The nodes' own messages about links, refusals and heartbeats need only the certificate.
+    /// guard counts. [`Self::guard_links`] decides about the nodes' own messages.
     pub fn guard_messages(
         &self,
         guard: impl Fn(&PeerCertificate, &str) -> Result<(), String> + Send + Sync + 'static,
     ) {
         (self.inner.attached.network.guards.messages).get_or_init(|| Box::new(guard));
+    }
+
+    /// Lets `guard` decide about the nodes' own messages: links, exits, refusals and heartbeats. A refusal closes the
+    /// connection and ends its links, at the latest with the next heartbeat. Only the first guard counts, and only where
+    /// messages need a certificate.
+    pub fn guard_links(
+        &self,
+        guard: impl Fn(&PeerCertificate) -> Result<(), String> + Send + Sync + 'static,
+    ) {
+        (self.inner.attached.network.guards.links).get_or_init(|| Box::new(guard));
     }
 }
 
@@ -64,34 +105,15 @@ impl CheckSenders for Node {
         certificate: Option<&PeerCertificate>,
         message: &Incoming,
     ) -> Result<(), String> {
-        let is_pinned =
-            matches!(&self.inner.attached.network.tls, Ok(Some(tls)) if tls.is_pinned());
+        let Network { tls, guards, .. } = &*self.inner.attached.network;
+        let is_pinned = matches!(tls, Ok(Some(tls)) if tls.is_pinned());
         if !self.checks_senders() || is_pinned && certificate.is_some() {
             return Ok(());
         }
-        let guard = self.inner.attached.network.guards.messages.get();
-        // It stands for a response, and can only end the request whose random name it knows.
-        let ends_request = message.name == NoResponse::NAME && is_request(message.to.as_str());
-        let guard = guard.filter(|_| !is_control_message(&message.name) && !ends_request);
-        check_sender(certificate, message, guard.map(Box::as_ref)).inspect_err(|reason| {
-            self.inner.attached.network.guards.refused.increment();
+        guards.check(certificate, message).inspect_err(|reason| {
+            guards.refused.increment();
             let (from, name) = (message.from.to_string(), &message.name);
             warn!(from, name, reason, "audit: refused a message");
         })
-    }
-}
-
-/// Checks that a message came with a certificate for its sender's address, and that `guard` lets it pass.
-fn check_sender(
-    certificate: Option<&PeerCertificate>,
-    message: &Incoming,
-    guard: Option<&MessageGuard>,
-) -> Result<(), String> {
-    let certificate = certificate.ok_or("A message needs a client certificate.")?;
-    match &message.from {
-        Peer::Resolved(from) if certificate.addresses.contains(&from.address.ip()) => {
-            guard.map_or(Ok(()), |guard| guard(certificate, &message.name))
-        }
-        _ => Err("The client's certificate is not for the IP address of the sender.".to_owned()),
     }
 }

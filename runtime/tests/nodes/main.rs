@@ -19,5 +19,6 @@ mod replies;
 mod requests;
 mod responses;
 mod simulated;
+mod slow;
 mod small;
 mod two_way;

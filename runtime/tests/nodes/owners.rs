@@ -21,6 +21,7 @@ enum Order {
     Count(u32),
     Ignore,
     Panic,
+    Stop,
 }
 
 runtime::message!(Order = "test.Order");
@@ -55,6 +56,7 @@ impl Actor for Parent {
                 context.send(from, Order::Count(parent.count));
             }
             Order::Ignore => {}
+            Order::Stop => context.stop(),
             Order::Panic => panic!("as ordered"),
         });
     }
@@ -113,6 +115,108 @@ async fn descendants_end_before_their_ancestor_starts_again() {
     }
     assert_eq!(top.ended().await, panicked());
     assert!(log.is_empty(), "{:?}", log.try_recv());
+}
+
+#[tokio::test]
+async fn any_end_of_an_owner_ends_its_descendants() {
+    let (node, (sender, mut log)) = (Node::offline(World::Real), mpsc::unbounded_channel());
+    for way in 0..3 {
+        let top = node.supervise(
+            "top",
+            parent(&sender, 2),
+            Placement::Here,
+            Restarts::default(),
+        );
+        let top = top.unwrap();
+        assert_eq!(next(&mut log, 3).await.len(), 3);
+        match way {
+            0 => node.terminate(top.supervisor()),
+            1 => node.terminate(top.pid()),
+            _ => node.send(top.pid(), top.pid(), Order::Stop),
+        }
+        assert_eq!(top.ended().await, ExitReason::Stopped);
+        assert_eq!(log.len(), 3);
+        let ends = ["end child", "end grandchild", "end top"];
+        assert_eq!(next(&mut log, 3).await, ends);
+    }
+}
+
+#[tokio::test]
+async fn a_supervisor_that_gives_up_tells_its_parent() {
+    let (node, (sender, mut log)) = (Node::offline(World::Real), mpsc::unbounded_channel());
+    let top = node.spawn("top", parent(&sender, 0)(), Placement::Here);
+    let create = parent(&mpsc::unbounded_channel().0, 0);
+    top.unwrap().call(|_, context| {
+        let child = context.supervise(
+            "child",
+            create,
+            Placement::Here,
+            restarts(Duration::ZERO, 1),
+        );
+        let child = child.unwrap();
+        context.send(child.pid(), Order::Panic);
+        context.send(child.pid(), Order::Panic);
+    });
+    let lines = ["child has panicked: as ordered", "start top"];
+    assert_eq!(next(&mut log, 2).await, lines);
+}
+
+/// Stops at its start, and panics in `finalize`.
+struct Quitter;
+
+impl Actor for Quitter {
+    const KIND: &'static str = "quitter";
+
+    fn declare(_: &mut Declaration<Self>) {}
+
+    fn initialize(&mut self, context: &mut Context<'_, Self>) {
+        context.stop();
+    }
+
+    fn finalize(&mut self, _: &mut Context<'_, Self>) {
+        panic!("as ordered");
+    }
+}
+
+/// Has the name of [`Order`].
+#[derive(Serialize, Deserialize)]
+struct Command;
+runtime::message!(Command = "test.Order");
+
+struct Confused;
+
+impl Actor for Confused {
+    const KIND: &'static str = "confused";
+
+    fn declare(declaration: &mut Declaration<Self>) {
+        declaration.on("One.", |_, _, _: Order, _| {});
+        declaration.on("Another.", |_, _, Command, _| {});
+    }
+}
+
+/// Supervises an actor that must not be restarted, and returns the reason of its end.
+async fn only_end(actor: impl Actor) -> ExitReason {
+    let (node, mut actor) = (Node::offline(World::Real), Some(actor));
+    let create = move || actor.take().expect("no restart");
+    let actor = node.supervise(
+        "actor",
+        create,
+        Placement::Here,
+        restarts(Duration::ZERO, 1),
+    );
+    actor.unwrap().ended().await
+}
+
+#[tokio::test]
+async fn an_actor_that_has_stopped_stays_stopped() {
+    assert_eq!(only_end(Quitter).await, panicked());
+}
+
+#[tokio::test]
+async fn two_messages_with_one_name_fail_at_the_start() {
+    let reason = only_end(Confused).await.to_string();
+    let names = "'test.Order': nodes::owners::Order and nodes::owners::Command";
+    assert!(reason.contains(names), "{reason}");
 }
 
 #[tokio::test]

@@ -19,17 +19,19 @@ pub enum Bug {
     LosesNotesOfClients,
     LosesNotesOfServers,
     NoticesSilenceLate,
+    NoticesSilenceEarly,
     OverfillsQueues,
     LosesResponses,
     BelievesImpostors,
 }
 
 /// Each bug, and the rule that must find it.
-pub const BUGS: [(Bug, Rule); 7] = [
+pub const BUGS: [(Bug, Rule); 8] = [
     (Bug::RepeatsNotes, Rule::Order),
     (Bug::LosesNotesOfClients, Rule::NoGapFromLinker),
     (Bug::LosesNotesOfServers, Rule::NoGapToLinker),
     (Bug::NoticesSilenceLate, Rule::LinkEnds),
+    (Bug::NoticesSilenceEarly, Rule::LinkSurvives),
     (Bug::OverfillsQueues, Rule::LinkStands),
     (Bug::LosesResponses, Rule::RequestEnds),
     (Bug::BelievesImpostors, Rule::NoImpostor),
@@ -37,8 +39,10 @@ pub const BUGS: [(Bug, Rule); 7] = [
 
 impl Bug {
     pub fn plant(self, plan: &Plan, config: &mut NodeConfig) {
-        if self == Self::NoticesSilenceLate {
-            config.limits.peer_silence *= 2;
+        match self {
+            Self::NoticesSilenceLate => config.limits.peer_silence *= 2,
+            Self::NoticesSilenceEarly => config.limits.peer_silence /= 8,
+            _ => {}
         }
         let impostor = plan.machines.iter().position(|it| *it == Kind::Impostor);
         config.filter = Some(Arc::new(Filter {

@@ -41,6 +41,7 @@ pub struct SentNote {
     pub to: Machine,
     /// The link that its stream has begun under, in either direction.
     pub link: Option<usize>,
+    pub bytes: usize,
     pub sent: Moment,
     /// The times at which it was handled, and by which lives.
     pub handled: Vec<(Moment, usize)>,

@@ -12,6 +12,8 @@ use crate::bugs::Bug;
 
 /// Time after which clients start nothing, and no fault begins.
 pub const WORK_TIME: Duration = Duration::from_secs(180);
+/// TCP's longest timeout before it first repeats a segment. The shortest is a fifth of it.
+pub const MAX_RETRANSMISSION_TIMEOUT: Duration = Duration::from_secs(1);
 /// The machine whose address an impostor claims.
 pub const VICTIM: Machine = 0;
 
@@ -42,7 +44,8 @@ impl Kind {
 /// The fate of the segments that meet a cut.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Loss {
-    /// They arrive when the cut ends, as TCP repeats them.
+    /// They arrive when the cut ends. As in TCP, that is at the first repetition after packets pass again, and the other
+    /// direction of a one-way cut stalls for lack of acknowledgements.
     Delayed,
     /// They never arrive, as after a firewall has forgotten their connection.
     Dropped,
@@ -55,6 +58,8 @@ pub enum Fault {
         to: Machine,
         is_one_way: bool,
         loss: Loss,
+        /// Time for which no packets pass.
+        outage: Duration,
     },
     /// The process ends, and its system closes the connections. It returns at the same address.
     Crash(Machine),
@@ -161,6 +166,7 @@ impl Plan {
             limits: Limits {
                 peer: 48 << 10,
                 mailbox: *[2, 20, 100_000].choose(rng).unwrap(),
+                mailbox_bytes: *[8 << 10, 64 << 20].choose(rng).unwrap(),
                 ..Limits::default()
             },
             clients: rng.random_range(1..=2),
@@ -194,10 +200,26 @@ fn draw_machines(rng: &mut StdRng) -> Vec<Kind> {
     machines
 }
 
+/// Returns the time at which TCP, which doubles its timeout with each repetition, gets a segment through.
+fn first_repetition_after(outage: Duration, rng: &mut StdRng) -> Duration {
+    let mut timeout = MAX_RETRANSMISSION_TIMEOUT.mul_f64(rng.random_range(0.2..1.0));
+    let mut time = timeout;
+    while time < outage {
+        timeout *= 2;
+        time += timeout;
+    }
+    // No connection outlasts a later one.
+    time.min(Duration::from_secs(100))
+}
+
 fn draw_faults(machines: usize, rng: &mut StdRng) -> Vec<(Fault, Range<Duration>)> {
     let mut faults: Vec<(Fault, Range<Duration>)> = Vec::new();
     for _ in 0..*[0, 1, 2, 4, 8].choose(rng).unwrap() {
         let machine = rng.random_range(0..machines);
+        // Too short to be noticed, short enough to be survived, about the time in which it is noticed, and longer.
+        let lengths = [200..3_000, 3_000..15_000, 15_000..65_000, 65_000..100_000];
+        let length = lengths.choose(rng).unwrap().clone();
+        let outage = Duration::from_millis(rng.random_range(length));
         let fault = match rng.random_range(0..6) {
             0 => Fault::Crash(machine),
             1 | 2 => Fault::PowerCut(machine),
@@ -206,13 +228,18 @@ fn draw_faults(machines: usize, rng: &mut StdRng) -> Vec<(Fault, Range<Duration>
                 to: (machine + rng.random_range(1..machines)) % machines,
                 is_one_way: rng.random_bool(0.7),
                 loss: *[Loss::Delayed, Loss::Dropped].choose(rng).unwrap(),
+                outage,
             },
         };
-        // Too short to be noticed, about the time in which it is, and longer.
-        let lengths = [200..3_000, 3_000..65_000, 65_000..100_000];
-        let length = lengths.choose(rng).unwrap().clone();
         let start = WORK_TIME.mul_f64(rng.random_range(0.01..1.0));
-        let end = start + Duration::from_millis(rng.random_range(length));
+        let end = start
+            + match fault {
+                Fault::Cut {
+                    loss: Loss::Delayed,
+                    ..
+                } => first_repetition_after(outage, rng),
+                _ => outage,
+            };
         let gap = Duration::from_secs(1);
         let overlaps = |(other, time): &(Fault, Range<Duration>)| {
             other.ends() == fault.ends() && time.start < end + gap && start < time.end + gap

@@ -20,7 +20,7 @@ const MAX_FAILURES: u64 = 10;
 const FULL_RUN: u64 = 200;
 /// Maximum share of a rule's cases that a full run may excuse.
 const MAX_EXCUSED: f64 = 0.5;
-const CASES: [(Rule, &str); 21] = [
+const CASES: [(Rule, &str); 24] = [
     (Rule::Order, "notes"),
     (Rule::NoGapFromLinker, "links with a loss"),
     (Rule::NoGapToLinker, "links with a loss"),
@@ -29,8 +29,11 @@ const CASES: [(Rule, &str); 21] = [
     (Rule::LinkEnds, "cuts in both directions"),
     (Rule::LinkEnds, "cuts towards the linker"),
     (Rule::LinkEnds, "cuts away from the linker"),
+    (Rule::LinkEnds, "filters away from the linker"),
     (Rule::LinkEnds, "ended actors"),
     (Rule::LinkStands, "links that outlast a held mailbox"),
+    (Rule::LinkSurvives, "short losses of packets"),
+    (Rule::NoWaitBehindMailbox, "requests beside a held mailbox"),
     (Rule::RequestEnds, "requests"),
     (Rule::RequestSucceeds, "large responses"),
     (Rule::RequestSucceeds, "panics"),

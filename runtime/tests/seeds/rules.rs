@@ -8,13 +8,19 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use crate::history::{History, Incident};
+use crate::history::{History, Incident, SentNote};
 use crate::plan::{Fault, Kind, Loss, Machine, Plan};
 
 /// The stated time within which a link to a dead machine ends.
 const LINK_END_TIME: Duration = Duration::from_secs(60);
+/// The stated time if only the way to that machine is cut, so that the linker still hears it for a while.
+const HALF_CUT_END_TIME: Duration = Duration::from_secs(90);
+/// The stated loss of packets that ends no link.
+const SURVIVED_OUTAGE: Duration = Duration::from_secs(15);
 /// Time for a few segments to arrive, one after the other.
 const TRANSIT_TIME: Duration = Duration::from_secs(2);
+/// The stated size of an event in a mailbox.
+const EVENT_BYTES: usize = 400;
 /// A delay that no actor may notice. It is well below the time for connecting.
 const HARMLESS_DELAY: Duration = Duration::from_secs(3);
 
@@ -30,13 +36,17 @@ pub enum Rule {
     LinkEnds,
     /// A link ends only if something is wrong.
     LinkStands,
+    /// A standing link outlasts a short loss of packets.
+    LinkSurvives,
+    /// No response or exit waits for room in another actor's mailbox.
+    NoWaitBehindMailbox,
     /// A request is handled at most once, and ends in its response or a reason other than the timeout.
     RequestEnds,
     /// While nothing is wrong, a request gets its response, or the refusal that it deserves.
     RequestSucceeds,
     /// A message reaches no other machine than the one that has its receiver's address.
     NoImpostor,
-    /// A supervised actor's children have ended when it starts again.
+    /// A supervised actor's children have ended when it, or another of its name, starts.
     ChildrenEnd,
     /// The runtime doesn't panic, and reports no exit without a link.
     NoSurprise,
@@ -104,6 +114,21 @@ impl Facts<'_> {
     fn has(self, incident: Incident, span: &Range<Duration>) -> bool {
         let mut incidents = self.history.incidents.iter();
         incidents.any(|(it, time)| *it == incident && overlap(time, span))
+    }
+
+    /// Returns whether the notes for a machine may have exceeded the stated margin of a held mailbox in a span of time.
+    fn may_overflow(self, machine: Machine, span: &Range<Duration>) -> bool {
+        let mut holds = self.history.incidents.iter();
+        holds.any(|(incident, time)| {
+            let waits = |it: &&SentNote| {
+                let has_passed = it.handled.first().is_some_and(|it| it.0.time < time.start);
+                it.to == machine && !has_passed && it.sent.time <= time.end
+            };
+            let notes = self.history.notes.iter().filter(waits);
+            *incident == Incident::Hold(machine)
+                && overlap(time, span)
+                && notes.map(|it| it.bytes + EVENT_BYTES).sum::<usize>() > 4 * self.plan.limits.peer
+        })
     }
 
     /// Extends a span backwards by the time for which a broken connection can go unnoticed.

@@ -43,7 +43,7 @@ struct Server {
     links: Links,
 }
 
-/// A child of the server, whose name must be free after a restart.
+/// A child of the server, whose name must be free after any end of the server.
 struct Child;
 
 impl Actor for Child {
@@ -72,11 +72,6 @@ impl Actor for Server {
 
     fn exited_with(&mut self, peer: &Pid, reason: ExitReason, _: &mut Context<'_, Self>) {
         self.links.end(&self.recorder, peer, reason);
-    }
-
-    /// Children outlive an actor that stops. This doesn't run after a panic.
-    fn finalize(&mut self, context: &mut Context<'_, Self>) {
-        context.terminate(&context.node().pid("child"));
     }
 }
 

@@ -1,6 +1,7 @@
 //! Runs a plan: starts its machines, and applies its faults between the steps of the simulation.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Once};
 use std::time::Duration;
@@ -10,7 +11,7 @@ use turmoil::Sim;
 
 use crate::client::{ASK_TIMEOUT, Client};
 use crate::history::{History, Recorder, Run, now};
-use crate::plan::{Fault, Kind, Loss, Machine, Plan, WORK_TIME};
+use crate::plan::{Fault, Kind, Loss, MAX_RETRANSMISSION_TIMEOUT, Machine, Plan, WORK_TIME};
 use crate::server;
 
 const PORT: u16 = 5050;
@@ -50,7 +51,7 @@ pub fn simulate(plan: &Plan, prints_events: bool) -> History {
         let run = Arc::clone(&run);
         sim.host(ip(machine), move || boot(Arc::clone(&run), machine));
     }
-    let mut active = Vec::new();
+    let (mut active, mut unacknowledged) = (Vec::new(), Unacknowledged::new());
     while !is_over(&run, sim.elapsed()) {
         let time = sim.elapsed();
         for (fault, span) in &plan.faults {
@@ -63,9 +64,12 @@ pub fn simulate(plan: &Plan, prints_events: bool) -> History {
                 run.history().print(time, format_args!("end of {fault:?}"));
                 end(&mut sim, *fault);
                 active.retain(|it| it != fault);
+                unacknowledged.retain(|(ends, _), _| *ends != fault.ends());
             }
         }
-        active.iter().for_each(|it| pass_other_way(&sim, *it));
+        for fault in &active {
+            pass_other_way(&sim, *fault, &mut unacknowledged);
+        }
         sim.step().unwrap();
     }
     let end = sim.elapsed();
@@ -147,6 +151,7 @@ fn begin(sim: &mut Sim<'_>, run: &Run, fault: Fault, active: &[Fault]) {
             to,
             is_one_way,
             loss,
+            ..
         } => match (loss, is_one_way) {
             (Loss::Delayed, _) => sim.hold(ip(from), ip(to)),
             (Loss::Dropped, true) => sim.partition_oneway(ip(from), ip(to)),
@@ -187,20 +192,30 @@ fn end(sim: &mut Sim<'_>, fault: Fault) {
     }
 }
 
-/// Delivers the segments that go against a delay in one direction, since turmoil can only hold both.
-fn pass_other_way(sim: &Sim<'_>, fault: Fault) {
+/// The time of the first segment that a one-way cut has left unacknowledged, by the cut's ends and the connection.
+type Unacknowledged = BTreeMap<([Machine; 2], (SocketAddr, SocketAddr)), Duration>;
+
+/// Delivers the segments that go against a delay in one direction, until their sender misses an acknowledgement.
+fn pass_other_way(sim: &Sim<'_>, fault: Fault, unacknowledged: &mut Unacknowledged) {
     if let Fault::Cut {
         from,
         to,
         is_one_way: true,
         loss: Loss::Delayed,
+        ..
     } = fault
     {
+        let now = sim.elapsed();
         sim.links(|links| {
             for segment in links.flatten() {
                 let (source, destination) = segment.pair();
                 if (source.ip(), destination.ip()) == (ip(to), ip(from)) {
-                    segment.deliver();
+                    let since = unacknowledged
+                        .entry((fault.ends(), segment.pair()))
+                        .or_insert(now);
+                    if now <= *since + MAX_RETRANSMISSION_TIMEOUT {
+                        segment.deliver();
+                    }
                 }
             }
         });

@@ -85,6 +85,7 @@ impl Stream {
             sender: recorder.life,
             to,
             link,
+            bytes: self.shape.bytes,
             sent,
             handled: Vec::new(),
         });

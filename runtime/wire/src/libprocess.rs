@@ -8,7 +8,7 @@ mod reader;
 mod response;
 
 pub use encode::{encode, encode_short, encode_traced};
-pub use handshake::{FirstResponse, Handshake, SWITCHED};
+pub use handshake::{FirstResponse, Handshake, Proof, SWITCHED};
 pub use peer::{ParsePeerError, Peer};
 pub use reader::{
     Incoming, MessageReader, Received, Refusal, TLS_HANDSHAKE, is_message, peek_receiver,

@@ -78,6 +78,10 @@ pub enum EncodeError {
 
 /// A type that actors send each other. Between actors of one node its value is moved. Between nodes it
 /// is encoded with [`Message::CODEC`] and posted to `/<id>/<NAME>`.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` is no message",
+    note = "derive `Serialize` and `Deserialize`, and name it: `runtime::message!({Self} = \"example.Name\");`"
+)]
 pub trait Message: Send + Sized + 'static {
     /// The wire name. For messages of Mesos, the full name of the protobuf type.
     const NAME: &'static str;

@@ -1,5 +1,6 @@
 //! Addresses of actors, such as `master@10.0.0.1:5050`.
 
+use std::cell::Cell;
 use std::fmt;
 use std::net::SocketAddr;
 use std::str::FromStr;
@@ -46,6 +47,12 @@ impl std::borrow::Borrow<str> for ActorId {
 
 impl From<&str> for ActorId {
     fn from(name: &str) -> Self {
+        Self(name.into())
+    }
+}
+
+impl From<String> for ActorId {
+    fn from(name: String) -> Self {
         Self(name.into())
     }
 }
@@ -121,7 +128,43 @@ impl Serialize for Pid {
 impl<'de> Deserialize<'de> for Pid {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = std::borrow::Cow::<'de, str>::deserialize(deserializer)?;
-        text.parse().map_err(serde::de::Error::custom)
+        let mut pid: Self = text.parse().map_err(serde::de::Error::custom)?;
+        if let Some(alias) = ALIAS.get().filter(|it| it.own == pid.address) {
+            pid.address = alias.known_as;
+        }
+        Ok(pid)
+    }
+}
+
+thread_local! {
+    /// The alias of the node whose message this thread decodes.
+    static ALIAS: Cell<Option<Alias>> = const { Cell::new(None) };
+}
+
+/// The two addresses of a node that another one doesn't know by its own.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy)]
+pub struct Alias {
+    /// The address in the pids that it writes.
+    pub own: SocketAddr,
+    /// The address by which it is reached.
+    pub known_as: SocketAddr,
+}
+
+impl Alias {
+    /// Runs `decode` on a message of that node, so that the pids of its actors lead back to it.
+    pub fn apply<T>(self, decode: impl FnOnce() -> T) -> T {
+        /// Also ends the alias after a panic.
+        struct Restore(Option<Alias>);
+
+        impl Drop for Restore {
+            fn drop(&mut self) {
+                ALIAS.set(self.0);
+            }
+        }
+
+        let _restore = Restore(ALIAS.replace(Some(self)));
+        decode()
     }
 }
 

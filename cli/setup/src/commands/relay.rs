@@ -85,7 +85,9 @@ async fn listen(port: u16, flag: &str, path: &'static str) -> Result<Node> {
     let node = Node::start(NodeConfig::new((Ipv4Addr::LOCALHOST, port).into())).await;
     let node = node.map_err(|error| format!("{error}. Choose another port with {flag}."))?;
     let address = node.address();
-    node.guard_messages(|_, _| Err("A relay takes no messages: use the HTTP API.".to_owned()));
+    let refuse = || Err("A relay takes no messages: use the HTTP API.".to_owned());
+    node.guard_messages(move |_, _| refuse());
+    node.guard_links(move |_| refuse());
     node.guard(move |_, _, request| {
         let is_own =
             request.peer().and_then(|peer| owner(peer, address)) == Some(Uid::effective().as_raw());

@@ -38,8 +38,8 @@ pub(crate) struct Core<A: Actor> {
     /// The askers of the requests that a supervised actor has begun and not answered. Their links outlast a
     /// restart, so they are told of a panic one by one.
     pub(crate) open_requests: RefCell<BTreeSet<Pid>>,
-    /// Whether the actor has asked to end.
-    pub(super) is_stopping: bool,
+    /// Whether the actor has asked to end. It is then never restarted.
+    pub(crate) is_stopping: bool,
     /// The longest time for which its end is put off, while it is.
     pub(super) stop_delay: Option<Duration>,
     pub(super) stop_timer: Option<Timer>,

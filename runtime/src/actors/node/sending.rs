@@ -11,6 +11,7 @@ use super::Node;
 use crate::actors::filter::Mail;
 use crate::actors::mailbox::{Body, Event, Mailbox};
 use crate::actors::records::{Kind, Reason, Waiting};
+use crate::actors::request::is_request;
 use crate::remote::Origin;
 
 /// Polling interval while a mailbox is full.
@@ -25,14 +26,14 @@ impl Node {
         self.filter(from, to, M::NAME, message, Self::send_unfiltered);
     }
 
-    /// Returns whether the receiver can take another message: its mailbox on this node is within its
-    /// [limits](crate::Limits), or the queue for its node is at most half full.
+    /// Returns whether the receiver can take another message: its mailbox is within its [limits](crate::Limits), as far
+    /// as this node knows, and the queue for its node is at most half full.
     ///
-    /// A full mailbox still takes messages of this node, but keeps other nodes waiting. A full queue drops them.
+    /// A full mailbox still takes messages. A full queue drops them.
     pub fn has_room(&self, to: &Pid) -> bool {
         match to.address == self.address() {
             true => (self.find(to.id.as_str())).is_none_or(|it| !it.is_full(self.limits())),
-            false => self.inner.peers.has_room(to.address),
+            false => self.inner.peers.has_room(to),
         }
     }
 
@@ -41,7 +42,7 @@ impl Node {
         while !self.has_room(to) {
             match to.address == self.address() {
                 true => tokio::time::sleep(MAILBOX_POLL_INTERVAL).await,
-                false => self.inner.peers.flush_one(to.address).await,
+                false => self.inner.peers.wait_for_relief(to).await,
             }
         }
     }
@@ -58,7 +59,7 @@ impl Node {
 impl Node {
     /// Sends a message in the name of an actor, past the [`MessageFilter`](crate::MessageFilter).
     pub fn send_unfiltered<M: Message>(&self, from: &Pid, to: &Pid, message: M) {
-        if to.address == self.address() {
+        if self.is_here(to) {
             return self.send_here(from, to, M::NAME.into(), Body::Local(Box::new(message)));
         }
         let mut body = Vec::with_capacity(USUAL_BODY_BYTES);
@@ -84,7 +85,7 @@ impl Node {
 
     /// Sends an encoded message.
     pub fn send_encoded(&self, from: &Pid, to: &Pid, name: &str, codec: Codec, body: &[u8]) {
-        if to.address == self.address() {
+        if self.is_here(to) {
             let bytes = bytes::Bytes::copy_from_slice(body);
             self.send_here(
                 from,
@@ -98,6 +99,13 @@ impl Node {
             let mark = traced.map(|(cause, recorder)| recorder.sent(self, cause, from, to, name));
             self.inner.peers.send(mark, from, to, name, codec, body);
         }
+    }
+
+    /// Returns whether a receiver is on this node. An asker on another node may have the same address, as two containers
+    /// behind forwarded ports can.
+    fn is_here(&self, to: &Pid) -> bool {
+        to.address == self.address()
+            && !(is_request(to.id.as_str()) && self.inner.peers.has_request(to))
     }
 
     /// Calls `send`, unless the filter drops the message.

@@ -2,7 +2,7 @@
 //! timeouts are in `simulated.rs`, which uses simulated time.
 
 mod full;
-mod relay;
+pub(crate) mod relay;
 
 use std::time::Duration;
 

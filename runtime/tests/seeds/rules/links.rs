@@ -5,16 +5,20 @@ use std::time::Duration;
 
 use runtime::ExitReason;
 
-use super::{Facts, LINK_END_TIME, Rule, TRANSIT_TIME, Verdict, overlap};
+use super::{
+    Facts, HALF_CUT_END_TIME, LINK_END_TIME, Rule, SURVIVED_OUTAGE, TRANSIT_TIME, Verdict, overlap,
+};
 use crate::history::{Incident, Link};
-use crate::plan::Fault;
+use crate::plan::{Fault, Loss};
 
-/// The linker still hears its target, so the target's node must close the connection.
-const CUTS_AWAY: &str = "cuts away from the linker";
+/// Something on the way acknowledges the target's segments and drops the linker's. The linker still hears its target,
+/// so the target's node must close the connection.
+const FILTERS_AWAY: &str = "filters away from the linker";
 
 pub(super) fn judge(facts: Facts<'_>, verdict: &mut Verdict) {
     for (number, link) in facts.history.links.iter().enumerate() {
         judge_cause(facts, number, link, verdict);
+        judge_survival(facts, number, link, verdict);
         for (case, deadline) in deadlines(facts, number, link) {
             judge_end(facts, (number, link), case, deadline, verdict);
         }
@@ -34,7 +38,13 @@ fn deadlines(facts: Facts<'_>, number: usize, link: &Link) -> Vec<(&'static str,
     let stands_at = |time: Duration| link.exit.as_ref().is_none_or(|it| it.0.time >= time);
     let mut causes = Vec::new();
     for (fault, Range { start, end }) in facts.plan.faults.iter().cloned() {
-        let is_long = end > deadline(start);
+        let is_cut_away = matches!(fault, Fault::Cut { from, is_one_way: true, loss: Loss::Delayed, .. } if from == me);
+        let latest = if is_cut_away {
+            deadline(start) - LINK_END_TIME + HALF_CUT_END_TIME
+        } else {
+            deadline(start)
+        };
+        let is_long = end > latest;
         let is_fatal = is_long || has_reached(start);
         let case = match fault {
             Fault::Crash(it) if it == target && is_fatal => "crashes",
@@ -46,11 +56,12 @@ fn deadlines(facts: Facts<'_>, number: usize, link: &Link) -> Vec<(&'static str,
                 is_one_way: false, ..
             } => "cuts in both directions",
             Fault::Cut { to, .. } if to == me => "cuts towards the linker",
-            Fault::Cut { .. } => CUTS_AWAY,
+            Fault::Cut { .. } if is_cut_away => "cuts away from the linker",
+            Fault::Cut { .. } => FILTERS_AWAY,
             _ => continue,
         };
         if stands_at(start) {
-            causes.push((case, deadline(start)));
+            causes.push((case, latest));
         }
     }
     for (incident, time) in &facts.history.incidents {
@@ -74,13 +85,21 @@ fn judge_end(
     let loses_power = |(fault, time): &(Fault, Range<Duration>)| {
         *fault == Fault::PowerCut(link.target) && overlap(time, &span)
     };
-    let cannot_close =
-        facts.plan.faults.iter().any(loses_power) || facts.has(Incident::Hold(link.target), &span);
+    let me = facts.machine(link.linker);
+    let stops_reading = |machine| {
+        facts.has(Incident::Hold(machine), &span)
+            && (facts.plan.is_one_way(me, link.target) || facts.may_overflow(machine, &span))
+    };
+    let cannot_close = facts.plan.faults.iter().any(loses_power) || stops_reading(link.target);
+    let is_held =
+        facts.history.lives[link.linker].name == "server" && facts.has(Incident::Hold(me), &span);
     if !has_ended && !facts.history.lasts(link.linker, deadline) {
         verdict.excuse(Rule::LinkEnds, "the linker has ended first");
-    } else if !has_ended && facts.has(Incident::Hold(facts.machine(link.linker)), &span) {
-        verdict.excuse(Rule::LinkEnds, "a mailbox on the linker's node is held");
-    } else if !has_ended && case == CUTS_AWAY && cannot_close {
+    } else if !has_ended && is_held {
+        verdict.excuse(Rule::LinkEnds, "the linker holds its mailbox");
+    } else if !has_ended && stops_reading(me) {
+        verdict.excuse(Rule::LinkEnds, "a mailbox on the linker's node overflows");
+    } else if !has_ended && case == FILTERS_AWAY && cannot_close {
         verdict.excuse(
             Rule::LinkEnds,
             "the target can't close a half-cut connection",
@@ -89,6 +108,55 @@ fn judge_end(
         verdict.judge(Rule::LinkEnds, case, has_ended, || {
             format!("link {number} still stands at {deadline:?}: {link:?}")
         });
+    }
+}
+
+/// Judges the link under each short loss of packets that is its only trouble.
+fn judge_survival(facts: Facts<'_>, number: usize, link: &Link, verdict: &mut Verdict) {
+    let (me, target) = (facts.machine(link.linker), link.target);
+    let exit = link
+        .exit
+        .as_ref()
+        .map(|(moment, reason)| (moment.time, reason));
+    for (at, (fault, time)) in facts.plan.faults.iter().enumerate() {
+        let is_short = matches!(*fault, Fault::Cut { loss: Loss::Delayed, outage, .. } if outage < SURVIVED_OUTAGE);
+        let stands = link.made.time + facts.plan.limits.connect_time < time.start
+            && exit.is_none_or(|it| it.0 > time.start);
+        if !is_short || !stands || fault.ends() != [me.min(target), me.max(target)] {
+            continue;
+        }
+        let span = time.start..time.end + TRANSIT_TIME;
+        let mut plan = facts.plan.clone();
+        plan.faults.remove(at);
+        let others = Facts {
+            plan: &plan,
+            ..facts
+        };
+        if plan.is_one_way(me, target)
+            || others.is_disturbed(me, target, &span)
+            || others.has_rebooted(me, &span)
+        {
+            continue;
+        }
+        let is_lost = exit.is_some_and(|(time, reason)| {
+            *reason == ExitReason::ConnectionLost && span.contains(&time)
+        });
+        // The other direction may need a new connection, which doesn't wait that long.
+        let has_gap = facts.history.notes.iter().any(|it| {
+            (facts.machine(it.sender), it.to) == (target, me)
+                && span.contains(&it.sent.time)
+                && it.handled.is_empty()
+        });
+        if is_lost && has_gap {
+            verdict.excuse(Rule::LinkSurvives, "a message to the linker's node is lost");
+        } else {
+            verdict.judge(
+                Rule::LinkSurvives,
+                "short losses of packets",
+                !is_lost,
+                || format!("link {number} has ended in {span:?}: {link:?}"),
+            );
+        }
     }
 }
 

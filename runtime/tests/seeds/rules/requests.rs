@@ -1,15 +1,21 @@
 //! The rules about requests and refusals.
 
+use std::time::Duration;
+
 use runtime::{AskError, ExitReason, Refusal};
 
 use super::{Facts, Rule, Verdict};
 use crate::history::{Incident, SentRequest};
 use crate::plan::{Kind, Question};
 
+/// Time within which a server that holds no mailbox responds. It is far below that of a hold.
+const RESPONSE_TIME: Duration = Duration::from_secs(20);
+
 pub(super) fn judge(facts: Facts<'_>, verdict: &mut Verdict) {
     for (number, request) in facts.history.requests.iter().enumerate() {
         if request.question != Question::UnknownMessage {
             judge_end(facts, number, request, verdict);
+            judge_wait(facts, number, request, verdict);
         }
         judge_outcome(facts, number, request, verdict);
     }
@@ -33,6 +39,32 @@ fn judge_end(facts: Facts<'_>, number: usize, request: &SentRequest, verdict: &m
     };
     let holds = has_ended && request.handled <= 1;
     verdict.judge(Rule::RequestEnds, "requests", holds, || {
+        format!("request {number}: {request:?}")
+    });
+}
+
+/// Judges a request that shares a connection with the messages for a held mailbox, but doesn't enter that.
+fn judge_wait(facts: Facts<'_>, number: usize, request: &SentRequest, verdict: &mut Verdict) {
+    let (me, target) = (facts.machine(request.asker), request.target);
+    let span = request.sent.time..request.sent.time + RESPONSE_TIME;
+    let is_held = |machine| facts.has(Incident::Hold(machine), &span);
+    let is_beside = if is_held(target) {
+        request.question == Question::NoActor
+    } else {
+        is_held(me)
+    };
+    let is_promised = !facts.plan.is_one_way(me, target)
+        && !facts.is_disturbed(me, target, &span)
+        && facts.history.lasts(request.asker, span.end);
+    if !is_beside || !is_promised {
+        return;
+    }
+    let has_ended = (request.outcome.as_ref()).is_some_and(|it| it.0.time <= span.end);
+    let rule = Rule::NoWaitBehindMailbox;
+    if !has_ended && [me, target].iter().any(|it| facts.may_overflow(*it, &span)) {
+        return verdict.excuse(rule, "the mailbox overflows");
+    }
+    verdict.judge(rule, "requests beside a held mailbox", has_ended, || {
         format!("request {number}: {request:?}")
     });
 }

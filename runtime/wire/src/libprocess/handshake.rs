@@ -3,6 +3,8 @@
 //! The node that has connected adds a [`Handshake`] to its first message. A node that knows this header responds with
 //! [`SWITCHED`]. From then on both write messages, and neither responds to them. Any other node ignores the header.
 
+use std::net::SocketAddr;
+
 use bytes::{Buf as _, BytesMut};
 use memchr::memmem;
 
@@ -21,21 +23,46 @@ pub struct Handshake {
     pub token: u128,
     /// Grows with each of these connections. A later one supersedes the earlier ones.
     pub serial: u64,
-    /// The secret from which the address of a node without a port is derived.
+    /// The number from which the address of a node without a port is derived. Up to release 1.13, it is a secret.
     pub key: Option<u128>,
+    /// The proof that the key is the sender's own.
+    pub proof: Option<Proof>,
+}
+
+/// The Ed25519 signature of a node without a port, which is valid only at the address that the node has dialled.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Proof {
+    /// That address.
+    pub dialled: SocketAddr,
+    /// The public key, from which [`Handshake::key`] is derived.
+    pub public_key: [u8; 32],
+    /// The signature of the address.
+    pub signature: [u8; 64],
 }
 
 impl Handshake {
     /// Creates a handshake.
     pub fn new(token: u128, serial: u64, key: Option<u128>) -> Self {
-        Self { token, serial, key }
+        Self {
+            token,
+            serial,
+            key,
+            proof: None,
+        }
     }
 
     /// Adds the header to the first of some encoded messages.
     pub fn add_to(&self, messages: &mut Vec<u8>) {
-        let Self { token, serial, key } = self;
-        let key = key.map(|key| format!(", key={key:x}")).unwrap_or_default();
-        let line = format!("\r\n{HEADER}: token={token:x}, serial={serial:x}{key}");
+        let Self { token, serial, .. } = self;
+        let mut line = format!("\r\n{HEADER}: token={token:x}, serial={serial:x}");
+        if let Some(key) = self.key {
+            line += &format!(", key={key:x}");
+        }
+        if let Some(proof) = &self.proof {
+            let (public, signature) = (to_hex(&proof.public_key), to_hex(&proof.signature));
+            let dialled = proof.dialled;
+            line += &format!(", dialled={dialled}, public={public}, signature={signature}");
+        }
         if let Some(end) = memmem::find(messages, b"\r\n\r\n") {
             messages.splice(end..end, line.bytes());
         }
@@ -47,13 +74,35 @@ impl Handshake {
             let (name, value) = std::str::from_utf8(line).ok()?.split_once(':')?;
             name.eq_ignore_ascii_case(HEADER).then_some(value)
         })?;
-        let number = |name: &str| {
+        let text = |name: &str| {
             let mut parameters = value.split(',').filter_map(|it| it.trim().split_once('='));
-            u128::from_str_radix(parameters.find(|it| it.0 == name)?.1, 16).ok()
+            parameters.find(|it| it.0 == name).map(|it| it.1)
         };
-        let serial = number("serial")?.try_into().ok()?;
-        Some(Self::new(number("token")?, serial, number("key")))
+        let number = |name: &str| u128::from_str_radix(text(name)?, 16).ok();
+        let proof = || {
+            Some(Proof {
+                dialled: text("dialled")?.parse().ok()?,
+                public_key: from_hex(text("public")?)?,
+                signature: from_hex(text("signature")?)?,
+            })
+        };
+        Some(Self {
+            token: number("token")?,
+            serial: number("serial")?.try_into().ok()?,
+            key: number("key"),
+            proof: proof(),
+        })
     }
+}
+
+fn to_hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+fn from_hex<const N: usize>(text: &str) -> Option<[u8; N]> {
+    let byte = |at: usize| u8::from_str_radix(text.get(at..at + 2)?, 16).ok();
+    let bytes: Option<Vec<_>> = (0..text.len()).step_by(2).map(byte).collect();
+    bytes?.try_into().ok()
 }
 
 /// The response to the first message of a connection.
@@ -92,7 +141,12 @@ mod tests {
     #[test]
     fn only_the_first_message_of_a_connection_can_have_a_handshake() {
         let pid: Pid = "a@10.0.0.1:1".parse().unwrap();
-        let handshake = Handshake::new(u128::MAX, 7, Some(1));
+        let mut handshake = Handshake::new(u128::MAX, 7, Some(1));
+        handshake.proof = Some(Proof {
+            dialled: "[::1]:7".parse().unwrap(),
+            public_key: [1; 32],
+            signature: [0xfe; 64],
+        });
         let mut message = Vec::new();
         encode(&pid, &pid, "M", Codec::Json, b"1\r\n\r\n", &mut message);
         handshake.add_to(&mut message);

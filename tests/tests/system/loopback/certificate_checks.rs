@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::sync::Arc;
+use std::time::Duration;
 
+use actors::runtime::inspect::PeerView;
 use actors::runtime::tls::Tls;
-use actors::runtime::{Node, NodeConfig, run};
-use tests::encryption::{Certificates, LOOPBACK};
+use actors::runtime::{Node, NodeConfig, Pid, run};
+use tests::encryption::{Certificates, LOOPBACK, start_master};
 
 /// Accepts certificates for the name that DNS has for the server's address.
 const LEGACY: &str = "HOSTNAME_VALIDATION_SCHEME=legacy";
@@ -32,6 +34,8 @@ async fn node(certificates: &Certificates, name: &str, more: &[&str]) -> Node {
     let variables: BTreeMap<_, _> = variables.collect();
     let mut config = NodeConfig::new(([127, 0, 0, 1], 0).into());
     config.tls = Tls::new(&variables).unwrap().map(Arc::new);
+    // A heartbeat every three seconds.
+    config.limits.peer_silence = Duration::from_secs(36);
     Node::start(config).await.unwrap()
 }
 
@@ -106,5 +110,41 @@ fn a_trusted_authority_must_have_signed() {
         let own = format!("CA_FILE={}", certificates.path("stranger.pem").display());
         let accepted = connect(&certificates, "stranger", None, &[&own]).await;
         assert_eq!(accepted, Ok(()));
+    });
+}
+
+#[test]
+fn a_link_needs_its_role_and_ends_with_a_revocation() {
+    let certificates = Certificates::create();
+    let revoked = certificates.path("revoked");
+    fs::write(&revoked, "").unwrap();
+    let flag = format!("--revoked_certificates={}", revoked.display());
+    let settings = certificates.settings(&["REQUIRE_SENDER_CERT=true"]);
+    let cluster = start_master(&settings, &["--certificate_roles", &flag]);
+    let master = Pid::new("master", cluster.address);
+    run(async {
+        certificates.add_role("framework");
+        let framework = node(&certificates, "framework", &[]).await;
+        framework.wait(&master).await;
+        cluster
+            .master
+            .wait_for_line("The role 'framework' may not link");
+
+        certificates.add_role("agent");
+        let agent = node(&certificates, "agent", &[]).await;
+        let revoke = async {
+            let is_answered = |it: &PeerView| {
+                it.is_persistent
+                    && it.is_connected
+                    && it.waiting_bytes == 0
+                    && it.unanswered_ms.is_none()
+            };
+            while !agent.peers().view().iter().any(is_answered) {
+                tokio::task::yield_now().await;
+            }
+            fs::write(&revoked, "agent\n").unwrap();
+        };
+        tokio::join!(agent.wait(&master), revoke);
+        cluster.master.wait_for_line("certificate is revoked");
     });
 }

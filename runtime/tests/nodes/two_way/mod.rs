@@ -1,5 +1,8 @@
 //! Tests of connections that serve both ways, over real sockets.
 
+mod addresses;
+mod full_mailboxes;
+
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -224,6 +227,28 @@ async fn a_peer_that_claims_another_address_gets_none_of_its_messages() {
         let mut received = String::new();
         impostor.read_to_string(&mut received).await.unwrap();
         assert!(!received.contains("test.Text"), "{received}");
+    }
+}
+
+#[tokio::test]
+async fn a_removed_link_brings_no_exit() {
+    let (mut here, there) = (Office::start(|_| ()).await, Office::start(|_| ()).await);
+    for node in [here.node.clone(), there.node] {
+        let spawn = |id: &str| {
+            let clerk = Clerk(mpsc::unbounded_channel().0);
+            node.spawn(id.to_owned(), clerk, Placement::Here).unwrap()
+        };
+        let (removed, kept) = (spawn("removed"), spawn("kept"));
+        here.link(removed.pid()).await;
+        here.link(kept.pid()).await;
+        here.is_greeted_by(kept.pid(), "linked").await;
+        let pid = removed.pid().clone();
+        here.clerk.ask(move |_, it| it.unlink(&pid)).await;
+        node.terminate(removed.pid());
+        removed.ended().await;
+        kept.call(|_, _| panic!("kept"));
+        let reason = ExitReason::Panicked("kept".to_owned());
+        assert_eq!(here.next().await, Seen::Exit(reason));
     }
 }
 
