@@ -11,6 +11,8 @@ mod ending;
 pub mod executor_driver;
 mod former_paths;
 pub mod framework;
+#[cfg(feature = "tls")]
+mod identity;
 pub mod payload;
 pub mod scheduler_driver;
 pub mod state;

@@ -99,7 +99,9 @@ impl Commands {
     fn begin(&self, info: TaskInfo, agent: usize) -> (usize, Behavior) {
         let mut shared = self.shared();
         let behavior = match (&shared.worker_program, framework_of(&info)) {
-            (Some(program), Some(framework)) => Behavior::Worker(program(framework)),
+            (Some(program), Some(framework)) => {
+                Behavior::Worker(program(framework, info.task_id.value.clone()))
+            }
             _ => Behavior::Command((shared.decide)(&info)),
         };
         shared.runs.push(TaskRun {

@@ -19,6 +19,7 @@
 //! | `Runner::run`, `Runner::run_with` | [`Cluster::start`], [`Cluster::start_with`] |
 //! | `Runner::serve` | [`Cluster::serve`] |
 //! | `Runner::run_workers`, `Worker::run` | [`Cluster::start_workers`] |
+//! | `Runner::map`, `workers::register` | [`Cluster::start_map`] |
 //! | `executor_driver::run` | [`Cluster::executor`] |
 //!
 //! A run repeats exactly if the framework takes time and randomness only from its driver or context, and
@@ -47,4 +48,4 @@ pub use faults::Fault;
 pub use framework::Started;
 pub use seeds::simulate;
 pub use user::HttpError;
-pub use workers::StartedWorkers;
+pub use workers::{StartedMap, StartedWorkers};

@@ -20,7 +20,7 @@ pub enum RunError {
     /// The actor could not be started.
     #[error(transparent)]
     Spawn(#[from] SpawnError),
-    /// The master refused or removed the framework.
+    /// The master refused or removed the framework, or choosing its team or uploading its files has failed.
     #[error("{0}")]
     Refused(Refusal),
     /// Ctrl-C was pressed, the process was terminated, or a [`Stopper`](super::Stopper) was used. The framework and its

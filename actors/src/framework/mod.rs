@@ -40,9 +40,9 @@
 //! | describe a task with an image, ports, a check or an executor | [`TaskSpec`] |
 //! | wait | [`Driver::after`] |
 //! | receive messages from other threads | [`Receive`] |
-//! | log in, or leave logging and Ctrl-C to the program | [`Runner`] |
+//! | log in, upload files, or leave logging and Ctrl-C to the program | [`Runner`] |
 //! | run in async code | [`run_async`] |
-//! | run copies of the program that talk to it | the module `workers` |
+//! | map inputs over copies of the program, or talk to them | the module `workers` |
 //! | serve HTTP, talk to executors, or outlive the process | a [`SchedulerActor`](crate::scheduler_driver::SchedulerActor) and [`Runner::serve`] |
 //! | test with a simulated cluster | the crate `simulator` |
 
@@ -53,6 +53,8 @@ mod inbox;
 mod needs;
 mod runner;
 mod scheduler;
+mod serve;
+mod start;
 mod task_spec;
 mod timers;
 mod user;
@@ -68,6 +70,8 @@ pub use needs::command_task;
 pub use needs::{NEEDS_LABEL, Needs, NeedsError, needs_labels};
 pub use runner::{Runner, Stopper, run, run_async};
 pub use scheduler::{Driver, Scheduler};
+#[cfg(feature = "tls")]
+pub(crate) use start::StartError;
 pub use task_spec::{TaskSpec, port_of};
 pub use timers::Timer;
 #[doc(no_inline)]

@@ -1,8 +1,9 @@
 //! Runs a framework, in blocking or in async code.
 
-use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::Arc;
 
+#[cfg(feature = "tls")]
 use client::cluster::Cluster;
 use client::detector::detector_with_login;
 use client::http_client::ContentType;
@@ -11,18 +12,20 @@ use client::settings::Settings;
 use daemon::flags::MasterLocator;
 use daemon::{interrupted, logging};
 use messages::v1::FrameworkInfo;
-use runtime::{Node, NodeConfig, Placement, World};
+use messages::v1::command_info::Uri;
+use runtime::{Node, Placement, World};
 use tokio::sync::mpsc::Receiver;
 use tokio::sync::{Notify, oneshot};
-use tracing::{Level, info};
+use tracing::Level;
 
 use super::actor::Framework;
-use super::errors::{RunError, ServeError, SettingsError};
+use super::errors::{RunError, SettingsError};
 use super::inbox::{Inbox, Receive};
 use super::scheduler::Scheduler;
+use super::start::set_default_role;
 use super::user::current_user;
 use crate::ending::{OwnedNode, pass_on_panic};
-use crate::scheduler_driver::{SchedulerActor, SchedulerConfig, SchedulerDriver, Transport};
+use crate::scheduler_driver::{SchedulerConfig, SchedulerDriver, Transport};
 
 /// Runs a framework until it calls [`Driver::finish`](super::Driver::finish), and returns it. Logs to
 /// standard error, and ends the framework on Ctrl-C. A [`Runner`] has more options.
@@ -76,9 +79,15 @@ pub async fn run_async<S: Scheduler>(
 #[derive(Debug)]
 #[must_use]
 pub struct Runner {
-    master: String,
+    pub(super) master: String,
     pub(crate) framework_info: FrameworkInfo,
-    login: Login,
+    pub(super) login: Login,
+    /// The files to upload, each with its name in a sandbox.
+    pub(crate) files: Vec<(PathBuf, PathBuf)>,
+    /// Set by the start, once the files are uploaded.
+    pub(super) upload: Option<Uri>,
+    /// The node from which the driver connects, if the actor's node has another encryption than the cluster.
+    pub(super) client: Option<Node>,
     sets_up_logging: bool,
     handles_signals: bool,
     stopper: Stopper,
@@ -104,6 +113,9 @@ impl Runner {
             master: master.to_owned(),
             framework_info,
             login: Login::default(),
+            files: Vec::new(),
+            upload: None,
+            client: None,
             sets_up_logging: true,
             handles_signals: true,
             stopper: Stopper(Arc::default()),
@@ -112,15 +124,16 @@ impl Runner {
 
     /// Creates options with the cluster and the login that the command `mesos` would use: from `mesos login`,
     /// `MESOS_LOGIN`, `MESOS_MASTER`, `MESOS_PRINCIPAL` and `MESOS_SECRET`. `MESOS_ROLE` is the role of a framework
-    /// that names none. Call it before the process creates a node, since it selects the process's encryption.
+    /// that names none, and otherwise a team's member gets the role and the user of her team. Call it before the process
+    /// creates a node, since it selects the process's encryption.
     ///
     /// # Errors
     ///
     /// If the user's settings or variables are invalid.
     pub fn from_settings(mut framework_info: FrameworkInfo) -> Result<Self, SettingsError> {
         let master = Settings::load()?.select(None)?;
-        if framework_info.role.is_none() && framework_info.roles.is_empty() {
-            framework_info.role = std::env::var("MESOS_ROLE").ok().filter(|it| !it.is_empty());
+        if let Some(role) = std::env::var("MESOS_ROLE").ok().filter(|it| !it.is_empty()) {
+            set_default_role(&mut framework_info, role);
         }
         Ok(Self::new(&master, framework_info).login(Login::new(None, None)?))
     }
@@ -128,6 +141,16 @@ impl Runner {
     /// Logs in to the master. The login's principal becomes that of a framework that names none.
     pub fn login(self, login: Login) -> Self {
         Self { login, ..self }
+    }
+
+    /// Uploads a file or folder at the start. Each task then finds it in its sandbox, under the last part of `path`.
+    /// The cluster needs a scheduler to store it.
+    #[cfg(feature = "tls")]
+    pub fn upload(mut self, path: impl Into<PathBuf>) -> Self {
+        let path = path.into();
+        let name = path.file_name().unwrap_or(".".as_ref()).into();
+        self.files.push((path, name));
+        self
     }
 
     /// Leaves logging to the program. The kit logs through the crate `tracing`.
@@ -198,58 +221,13 @@ impl Runner {
         self.run_here(scheduler, Some(Inbox::new(inbox))).await
     }
 
-    /// Runs the framework actor that `create` returns, until it stops or is interrupted. The actor's messages
-    /// and endpoints are served at `address`, below its [`KIND`](runtime::Actor::KIND). Its tasks outlive
-    /// this call by the `failover_timeout`.
-    ///
-    /// # Errors
-    ///
-    /// If an address is unusable, or the actor stops because the master has refused it.
-    pub fn serve<A: SchedulerActor>(
-        self,
-        address: SocketAddr,
-        create: impl FnOnce(SchedulerDriver) -> A,
-    ) -> Result<(), ServeError> {
-        self.serve_with(NodeConfig::new(address), create)
-    }
-
-    /// Does the same as [`serve`](Self::serve) on a node with any settings, such as its own encryption or limits.
-    ///
-    /// # Errors
-    ///
-    /// The same as for [`serve`](Self::serve).
-    pub fn serve_with<A: SchedulerActor>(
-        self,
-        config: NodeConfig,
-        create: impl FnOnce(SchedulerDriver) -> A,
-    ) -> Result<(), ServeError> {
-        runtime::run(self.serve_async(config, create))
-    }
-
-    /// Does the same as [`serve_with`](Self::serve_with) in any runtime of tokio. Dropping the future ends the actor,
-    /// and frees the port.
-    ///
-    /// # Errors
-    ///
-    /// The same as for [`serve`](Self::serve).
-    pub async fn serve_async<A: SchedulerActor>(
-        self,
-        config: NodeConfig,
-        create: impl FnOnce(SchedulerDriver) -> A,
-    ) -> Result<(), ServeError> {
-        self.set_up_logging();
-        let node = OwnedNode::new(Node::start(config).await?);
-        let outcome = self.serve_on(&node, create).await;
-        node.shut_down().await;
-        Ok(outcome?)
-    }
-
     async fn run_here<S: Scheduler>(
-        self,
+        mut self,
         scheduler: S,
         inbox: Option<Inbox<S>>,
     ) -> Result<S, RunError> {
         self.set_up_logging();
+        let _upload = self.start().await?;
         let node = OwnedNode::new(Node::offline(World::Real));
         self.run_on(&node, scheduler, inbox).await
     }
@@ -262,7 +240,7 @@ impl Runner {
         scheduler: S,
         inbox: Option<Inbox<S>>,
     ) -> Result<S, RunError> {
-        let driver = SchedulerDriver::new(self.config()?);
+        let driver = self.driver()?;
         let (outcome, ended) = oneshot::channel();
         let framework = Framework::new(driver, scheduler, inbox, outcome);
         let framework = node.spawn("framework", framework, Placement::Here)?;
@@ -278,30 +256,8 @@ impl Runner {
         Err(RunError::Interrupted)
     }
 
-    /// Does the work of [`serve`](Self::serve) on a given node, for the simulator.
-    #[doc(hidden)]
-    pub async fn serve_on<A: SchedulerActor>(
-        self,
-        node: &Node,
-        create: impl FnOnce(SchedulerDriver) -> A,
-    ) -> Result<(), RunError> {
-        let driver = SchedulerDriver::new(self.config()?);
-        let refusal = driver.watch_refusal();
-        let framework = node.spawn(A::KIND, create(driver), Placement::Here)?;
-        info!("listening at http://{}", node.address());
-        tokio::select! {
-            biased;
-            () = self.interrupted() => node.terminate(framework.pid()),
-            _ = framework.ended() => {}
-        }
-        // An actor that was interrupted still runs its `finalize`.
-        pass_on_panic(framework.ended().await);
-        let refusal = refusal.borrow().clone();
-        refusal.map_or(Ok(()), |refusal| Err(RunError::Refused(refusal)))
-    }
-
     /// Returns a client of the master's operator API, with the framework's login.
-    #[cfg_attr(not(feature = "tls"), expect(dead_code))]
+    #[cfg(feature = "tls")]
     pub(crate) fn cluster(&self, node: &Node) -> Cluster {
         Cluster::on(node.clone(), &self.master, self.login.authorization.clone())
     }
@@ -322,7 +278,7 @@ impl Runner {
         }
     }
 
-    fn config(&self) -> Result<SchedulerConfig, RunError> {
+    pub(super) fn driver(&self) -> Result<SchedulerDriver, RunError> {
         let mut info = self.framework_info.clone();
         if info.user.is_empty() {
             info.user = current_user()?;
@@ -330,12 +286,14 @@ impl Runner {
         info.principal = info.principal.or_else(|| self.login.principal.clone());
         let locator = MasterLocator::read(&self.master)?;
         let detector = detector_with_login(&locator, self.login.authorization.as_ref());
-        Ok(SchedulerConfig {
+        let mut driver = SchedulerDriver::new(SchedulerConfig {
             transport: Transport::Http {
                 content_type: ContentType::Protobuf,
                 authorization: self.login.authorization.clone(),
             },
             ..SchedulerConfig::new(detector, info)
-        })
+        });
+        (driver.upload, driver.own_node) = (self.upload.clone(), self.client.clone());
+        Ok(driver)
     }
 }

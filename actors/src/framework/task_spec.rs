@@ -9,7 +9,10 @@ use messages::v1::{
     CommandInfo, DiscoveryInfo, Environment, ExecutorId, ExecutorInfo, Port, Ports, TaskId,
     TaskInfo, discovery_info, executor_info,
 };
+use model::Role;
+use model::claims::{Claim, make_preemptible};
 use model::image_container::{any_container, mesos_container};
+use model::resources::Scalar;
 
 use super::check::Check;
 use super::needs::Needs;
@@ -46,6 +49,8 @@ pub struct TaskSpec {
     check: Option<Check>,
     executor: Option<(ExecutorId, Needs)>,
     data: Option<Bytes>,
+    /// `None` leaves the choice to the default, which differs for workers.
+    is_preemptible: Option<bool>,
 }
 
 impl TaskSpec {
@@ -60,6 +65,7 @@ impl TaskSpec {
             check: None,
             executor: None,
             data: None,
+            is_preemptible: None,
         }
     }
 
@@ -117,6 +123,36 @@ impl TaskSpec {
         self
     }
 
+    /// Sets whether the master may kill the task to make room for a service. By default, only workers are preemptible.
+    pub fn preemptible(mut self, is_preemptible: bool) -> Self {
+        self.is_preemptible = Some(is_preemptible);
+        self
+    }
+
+    /// Returns a claim for the room of one such task. It doesn't count the resources of an executor.
+    pub fn claim(&self, role: Role) -> Claim {
+        let mut needs = self.needs.resources().quantities();
+        let ports = self
+            .ports
+            .iter()
+            .map(|_| ("ports", Scalar::from_thousandths(1000)));
+        needs += &ports.collect();
+        Claim::new(role, needs)
+    }
+
+    /// Fills in the defaults of a worker.
+    #[cfg(feature = "tls")]
+    pub(crate) fn for_worker(mut self, command: &str) -> Self {
+        self.command.get_or_insert_with(|| command.to_owned());
+        self.is_preemptible.get_or_insert(true);
+        self
+    }
+
+    #[cfg(feature = "tls")]
+    pub(crate) fn needs(&self) -> &Needs {
+        &self.needs
+    }
+
     /// Returns a task with a part of an offer. Returns `None`, and takes nothing, if too little is left. The ID
     /// must be unique in the framework. Set further fields on the result.
     pub fn place(&self, id: &str, room: &mut Room) -> Option<TaskInfo> {
@@ -154,6 +190,9 @@ impl TaskSpec {
         if task.executor.is_none() {
             task.command = self.command_info(&ports);
             task.container = self.image.as_deref().map(any_container);
+        }
+        if self.is_preemptible == Some(true) {
+            make_preemptible(&mut task);
         }
         Some(task)
     }
@@ -222,7 +261,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use messages::v1::Offer;
-    use model::{Resources, Role};
+    use model::Resources;
 
     use super::*;
 

@@ -1,6 +1,7 @@
 //! Methods for a framework's calls.
 
 use bytes::Bytes;
+use messages::v1::command_info::Uri;
 use messages::v1::scheduler::{Call, call};
 use messages::v1::{
     AgentId, ExecutorId, Filters, KillPolicy, OfferId, OperationId, OperationStatus, TaskId,
@@ -52,6 +53,21 @@ pub(super) fn operation_acknowledgement(status: &OperationStatus) -> Result<Call
     })
 }
 
+/// Makes the tasks of an operation fetch an upload. A task with an executor of its own shares that one's sandbox.
+fn add_upload(operation: &mut offer::Operation, upload: &Uri) {
+    let single = operation
+        .launch
+        .iter_mut()
+        .flat_map(|it| &mut it.task_infos);
+    let grouped = operation.launch_group.iter_mut();
+    for task in single.chain(grouped.flat_map(|it| &mut it.task_group.tasks)) {
+        let of_executor = task.executor.as_mut().and_then(|it| it.command.as_mut());
+        if let Some(command) = task.command.as_mut().or(of_executor) {
+            command.uris.push(upload.clone());
+        }
+    }
+}
+
 impl SchedulerDriver {
     /// Sends any call. The driver sets the framework's id. The methods below send the usual calls.
     ///
@@ -71,9 +87,14 @@ impl SchedulerDriver {
     pub fn accept(
         &mut self,
         offer_ids: Vec<OfferId>,
-        operations: Vec<offer::Operation>,
+        mut operations: Vec<offer::Operation>,
         filters: Option<Filters>,
     ) -> CallResult {
+        if let Some(upload) = &self.upload {
+            for operation in &mut operations {
+                add_upload(operation, upload);
+            }
+        }
         let accept = call::Accept {
             offer_ids: offer_ids.clone(),
             operations,
@@ -333,7 +354,8 @@ impl SchedulerDriver {
         }
     }
 
-    /// Ends the framework with all its executors and tasks. Call [`leave`](Self::leave) afterwards.
+    /// Ends the framework with all its executors and tasks. Afterwards, [`leave`](Self::leave) waits for the response.
+    /// An actor of [`Runner::serve`](crate::framework::Runner::serve) may also just stop.
     pub fn teardown(&mut self) -> CallResult {
         self.call(of(call::Type::Teardown))
     }

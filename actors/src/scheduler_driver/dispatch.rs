@@ -6,7 +6,7 @@ use client::http_client::{Answer, SessionEnd, SessionEvent};
 use daemon::cram_md5::ClientLogin;
 use messages::v1::scheduler::{Call, Event, event};
 use messages::v1::{Filters, OperationStatus};
-use runtime::{Context, Handle, Placement};
+use runtime::{Context, Handle, Node, Placement};
 use runtime_core::libprocess::Peer;
 use tracing::{debug, info, warn};
 
@@ -76,7 +76,7 @@ impl SchedulerDriver {
         for effect in effects {
             match effect {
                 Effect::DetectLeader { previous } => {
-                    let detection = self.detector.detect(context.node(), previous.as_ref());
+                    let detection = self.detector.detect(&self.node(context), previous.as_ref());
                     context.run(detection, detect_leader);
                 }
                 Effect::Subscribe(attempt) => {
@@ -98,6 +98,11 @@ impl SchedulerDriver {
         notifications
     }
 
+    /// Returns the node from which the driver connects to masters.
+    fn node<A: SchedulerActor>(&self, context: &Context<'_, A>) -> Node {
+        self.own_node.as_ref().unwrap_or(context.node()).clone()
+    }
+
     fn subscribe<A: SchedulerActor>(
         &mut self,
         attempt: Attempt,
@@ -108,6 +113,7 @@ impl SchedulerDriver {
             attempt,
             transport,
             client,
+            self.node(context),
             context,
             session_event,
             session_ended,
@@ -172,6 +178,7 @@ fn spawn_client<A: SchedulerActor>(
 fn finish_leaving<A: SchedulerActor>(actor: &mut A, context: &mut Context<'_, A>) {
     let driver = actor.driver();
     if std::mem::take(&mut driver.is_leaving) {
+        driver.forget_teardown();
         driver.stop();
         actor.left(context);
     }
@@ -226,6 +233,10 @@ fn answered<A: SchedulerActor>(
     if driver.core.is_current(session) {
         driver.unanswered = driver.unanswered.saturating_sub(1);
     }
+    let session_end = Core::session_end_of(*status, text);
+    if session_end.is_none() && driver.is_teardown(call) {
+        driver.forget_teardown();
+    }
     match caller {
         Caller::Framework => actor.answered(call, *status, text, context),
         Caller::Driver if *status != 202 => {
@@ -234,7 +245,7 @@ fn answered<A: SchedulerActor>(
         }
         Caller::Driver => {}
     }
-    if let Some(reason) = Core::session_end_of(*status, text) {
+    if let Some(reason) = session_end {
         session_ended(actor, session, SessionEnd::Broken(reason), context);
     }
     let driver = actor.driver();
@@ -282,6 +293,7 @@ fn handle<A: SchedulerActor>(actor: &mut A, input: Input, context: &mut Context<
                 actor.subscription_failed(&reason, context);
             }
             Notification::Refused(refusal) => {
+                actor.driver().forget_teardown();
                 actor.driver().refusal.send_replace(Some(refusal.clone()));
                 actor.refused(&refusal, context);
             }

@@ -3,9 +3,12 @@
 
 use std::sync::Arc;
 
+use messages::v1::command_info::Uri;
 use messages::v1::scheduler::{Call, call};
 use messages::v1::{FrameworkId, FrameworkInfo, MasterInfo};
-use runtime::Handle;
+use model::Role;
+use model::capabilities::framework_roles;
+use runtime::{Handle, Node};
 use tokio::sync::watch;
 use zookeeper::detector::Detector;
 
@@ -42,6 +45,21 @@ pub struct SchedulerDriver {
     pub(super) is_leaving: bool,
     /// The reason why the driver has given up, until it starts anew.
     pub(super) refusal: watch::Sender<Option<Refusal>>,
+    /// The TEARDOWN that the master has not confirmed yet.
+    teardown: watch::Sender<Option<Teardown>>,
+    /// The session of a stopped driver, which stays open for that call.
+    last_session: Option<MasterSession>,
+    /// The node from which the driver connects, if the actor's node has another encryption than the cluster.
+    pub(crate) own_node: Option<Node>,
+    /// The files that each launched task gets.
+    pub(crate) upload: Option<Uri>,
+}
+
+/// A call that ends a framework.
+#[derive(Debug, Clone)]
+pub(crate) struct Teardown {
+    call: CallId,
+    pub(crate) framework: FrameworkInfo,
 }
 
 impl SchedulerDriver {
@@ -78,6 +96,10 @@ impl SchedulerDriver {
             unanswered: 0,
             is_leaving: false,
             refusal: watch::Sender::new(None),
+            teardown: watch::Sender::new(None),
+            last_session: None,
+            own_node: None,
+            upload: None,
         }
     }
 
@@ -91,9 +113,31 @@ impl SchedulerDriver {
         self.refusal.subscribe()
     }
 
-    /// Disconnects at once and for good. Without a previous TEARDOWN, the framework continues to
-    /// exist for its failover timeout.
+    /// Returns a view of the unconfirmed TEARDOWN that outlives the driver.
+    pub(crate) fn watch_teardown(&self) -> watch::Receiver<Option<Teardown>> {
+        self.teardown.subscribe()
+    }
+
+    pub(super) fn is_teardown(&self, call: CallId) -> bool {
+        self.teardown.borrow().iter().any(|it| it.call == call)
+    }
+
+    /// Stops waiting for the response to a TEARDOWN.
+    pub(super) fn forget_teardown(&mut self) {
+        self.teardown.send_replace(None);
+        self.last_session = None;
+    }
+
+    /// Disconnects for good. A previous TEARDOWN is still delivered while the actor lives. Without one, the framework
+    /// continues to exist for its failover timeout.
     pub fn stop(&mut self) {
+        if self.teardown.borrow().is_some()
+            && let Some(session) = self
+                .session
+                .take_if(|it| matches!(it, MasterSession::Http(..)))
+        {
+            self.last_session = Some(session);
+        }
         self.core.stop();
         self.deactivate_by_message();
         self.client = None;
@@ -103,6 +147,12 @@ impl SchedulerDriver {
     /// Returns the framework's description, which contains its id once it has one.
     pub fn framework_info(&self) -> &FrameworkInfo {
         self.core.framework_info()
+    }
+
+    /// Returns the framework's role, such as that of a member's team. Of several, it returns the first by name.
+    pub fn role(&self) -> Role {
+        let roles = framework_roles(self.framework_info()).unwrap_or_default();
+        roles.into_iter().next().unwrap_or_else(Role::any)
     }
 
     /// Returns the master that has accepted the framework last, if it has described itself.
@@ -132,8 +182,15 @@ impl SchedulerDriver {
         };
         self.calls += 1;
         let id = CallId::new(self.calls, caller);
-        let launches = launches(&call);
+        let (launches, kind) = (launches(&call), call.r#type());
         session.call(id.tag(), call)?;
+        if kind == call::Type::Teardown {
+            let framework = self.framework_info().clone();
+            self.teardown.send_replace(Some(Teardown {
+                call: id,
+                framework,
+            }));
+        }
         self.launched.add(launches);
         self.unanswered += 1;
         Ok(id)

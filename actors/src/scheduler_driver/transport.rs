@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use messages::v1::scheduler::call::Type;
 use messages::v1::scheduler::{Call, Event};
-use runtime::{Actor, Context, Handle};
+use runtime::{Actor, Context, Handle, Node};
 use runtime_core::libprocess::Peer;
 use runtime_core::percent;
 
@@ -29,8 +29,8 @@ pub(super) enum MasterSession {
 }
 
 impl MasterSession {
-    /// Subscribes. `client` is the libprocess actor, if that transport is used. HTTP sessions report to
-    /// `on_event` and `on_end`.
+    /// Subscribes. `client` is the libprocess actor, if that transport is used. HTTP sessions connect from
+    /// `node`, and report to `on_event` and `on_end`.
     ///
     /// # Errors
     ///
@@ -39,6 +39,7 @@ impl MasterSession {
         attempt: Attempt,
         transport: &Transport,
         client: Option<&Handle<Client>>,
+        node: Node,
         context: &mut Context<'_, A>,
         on_event: fn(&mut A, u64, SessionEvent<Event>, &mut Context<'_, A>),
         on_end: fn(&mut A, u64, SessionEnd, &mut Context<'_, A>),
@@ -78,7 +79,8 @@ impl MasterSession {
                     encrypts_on_request: false,
                 };
                 let body = content_type.encode(&call)?;
-                let session = Session::open(session, config, body, context, on_event, on_end);
+                let session =
+                    Session::open_from(node, session, config, body, context, on_event, on_end);
                 Ok(Self::Http(session, *content_type))
             }
             // Can't happen: only HTTP redirects, and the libprocess transport always has its actor.

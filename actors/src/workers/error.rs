@@ -6,7 +6,7 @@ use client::cluster::ClusterError;
 use runtime::{NodeError, SpawnError};
 use thiserror::Error;
 
-use crate::framework::RunError;
+use crate::framework::{RunError, StartError};
 
 /// The reason why [`Runner::run_workers`](crate::framework::Runner::run_workers) has failed.
 #[derive(Debug, Error)]
@@ -44,7 +44,7 @@ pub enum WorkersError {
     #[error(transparent)]
     Node(#[from] NodeError),
     /// The program can't be packed or sent, for this reason.
-    #[error("can't upload this program: {0}")]
+    #[error("can't upload this program or its files: {0}")]
     Upload(String),
     /// The framework's actor has the name of one of the kit's.
     #[error(transparent)]
@@ -55,4 +55,20 @@ pub enum WorkersError {
     /// The master has refused the framework, or the framework was interrupted.
     #[error(transparent)]
     Run(#[from] RunError),
+    /// A worker has come to the call that should have started it.
+    #[error(
+        "this worker has not found its function: call `workers::register` at the start of `main`, on each path"
+    )]
+    Unregistered,
+}
+
+impl From<StartError> for WorkersError {
+    fn from(error: StartError) -> Self {
+        match error {
+            StartError::Master(error) => Self::Master(error),
+            StartError::SeveralTeams(teams) => Self::SeveralTeams(teams),
+            StartError::Upload(reason) => Self::Upload(reason),
+            StartError::Interrupted => RunError::Interrupted.into(),
+        }
+    }
 }

@@ -2,33 +2,15 @@
 
 use messages::v1::environment::{Variable, variable};
 use messages::v1::{Secret, secret};
-use rcgen::{CertificateParams, KeyPair};
 use runtime::tls::{Tls, TlsError};
 
 use super::worker::{CERTIFICATE_VARIABLE, KEY_VARIABLE};
+use crate::identity::Identity;
 
 /// One identity for the framework, and one that all its workers share. So no worker can pose as the framework.
 pub(super) struct Keys {
     framework: Identity,
     workers: Identity,
-}
-
-/// A key with a certificate that it has signed itself, in PEM format.
-struct Identity {
-    certificate: String,
-    certificate_and_key: String,
-}
-
-impl Identity {
-    fn generate() -> Result<Self, rcgen::Error> {
-        let key = KeyPair::generate()?;
-        // By default a certificate is valid for centuries around today, so clocks don't matter.
-        let certificate = CertificateParams::default().self_signed(&key)?.pem();
-        Ok(Self {
-            certificate_and_key: format!("{certificate}{}", key.serialize_pem()),
-            certificate,
-        })
-    }
 }
 
 impl Keys {
@@ -91,12 +73,16 @@ mod tests {
                 ..NodeConfig::new(([127, 0, 0, 1], 0).into())
             };
             let node = Node::start(config).await.unwrap();
-            let reception = Reception::new(tokio::sync::mpsc::channel(1).0);
+            let reception = Reception::new(tokio::sync::mpsc::channel(1).0, None);
             let reception = node.spawn(RECEPTION, reception, Placement::Here).unwrap();
             let joins = async |trusted: &Keys, shown: Option<&Identity>| {
                 let shown = shown.map(|it| it.certificate_and_key.as_str());
                 let worker = Node::offline_with(Tls::pinned(trusted.certificate(), shown).unwrap());
-                let response = worker.ask(reception.pid(), Join, Duration::from_secs(60));
+                let response = worker.ask(
+                    reception.pid(),
+                    Join { task: None },
+                    Duration::from_secs(60),
+                );
                 response.await.is_ok()
             };
             assert!(joins(&own, Some(&own.workers)).await);

@@ -1,8 +1,24 @@
-//! Frameworks with workers: one program that runs an actor here, and copies of itself as tasks.
+//! Frameworks with workers: one program that runs here, and copies of itself as tasks.
 //!
-//! [`Runner::run_workers`](crate::framework::Runner::run_workers) uploads the program, and keeps a number of its
-//! copies running. Each copy [joins](Worker::join) the framework, and runs an actor that talks to the framework's
-//! actor. `examples/workers` is a whole program.
+//! [`Runner::map`](crate::framework::Runner::map) applies a function to inputs on the workers, with retries.
+//! `examples/workers` is a whole program.
+//!
+//! ```no_run
+//! use actors::framework::Runner;
+//! use actors::workers::{Workers, register};
+//!
+//! let square = register(|number: u64| number * number);
+//! let workers = Workers::new(3, "cpus:0.5;mem:64".parse()?);
+//! for outcome in Runner::from_settings(Default::default())?.map(workers, square, 0..100) {
+//!     let (number, squared) = outcome?;
+//!     println!("{number} {squared}");
+//! }
+//! # Ok::<_, Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! For other work, [`Runner::run_workers`](crate::framework::Runner::run_workers) runs an actor of yours, the
+//! coordinator. Each copy [joins](Worker::join) the framework, and runs an actor that talks to the coordinator. The
+//! coordinator can [`replace`] a worker, and [`resize`] their pool.
 //!
 //! ```no_run
 //! use actors::framework::Runner;
@@ -36,8 +52,11 @@
 //! open nothing else.
 
 mod address;
+mod description;
+mod ends;
 mod error;
 mod keys;
+mod map;
 mod node_label;
 mod pool;
 mod reception;
@@ -45,10 +64,12 @@ mod run;
 mod start;
 mod worker;
 
+pub use description::Workers;
 pub use error::WorkersError;
+pub use map::{Function, MapError, Outcomes, Transferable, register};
 #[doc(hidden)]
 pub use node_label::NodeLabel;
-pub use run::Workers;
+pub use reception::{replace, resize};
 #[doc(hidden)]
 pub use worker::FRAMEWORK_VARIABLE;
 pub use worker::{Worker, WorkerError};

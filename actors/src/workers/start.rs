@@ -1,34 +1,55 @@
-//! The start of a framework with workers on a real cluster: its team, its keys, its port and the upload of its program.
+//! The start of a framework with workers on a real cluster: its thread, its keys and its port.
 
 use std::env;
 use std::net::IpAddr;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::thread;
+use std::time::Duration;
 
 use client::cluster::{Cluster, ClusterError};
-use client::scheduler::Scheduler;
 use messages::v1::master::{Call, call::Type};
-use messages::v1::{CommandInfo, Environment, FrameworkInfo};
-use model::teams;
+use messages::v1::{CommandInfo, Environment};
 use runtime::{Actor, Node, NodeConfig, NodeError, World};
 use tokio::sync::oneshot;
-use uploads::sending::{self, Archive, Item};
+use tokio::time::timeout;
 
 use super::address::node_config;
+use super::description::{PROGRAM, Workers};
 use super::error::WorkersError;
 use super::keys::Keys;
 use super::node_label::NodeLabel;
-use super::run::{PROGRAM, Workers, role};
+use super::run::Coordination;
 use crate::ending::OwnedNode;
 use crate::framework::{RunError, Runner, Stopper};
 
-/// Ends a framework when it is dropped.
-struct StopOnDrop(Stopper);
+/// Maximum time for which a framework that has failed or was interrupted waits for its coordinator's present handler.
+const HANDLER_GRACE: Duration = Duration::from_secs(1);
 
-impl Drop for StopOnDrop {
+/// A framework with workers on a thread of its own. Dropping it ends the framework.
+#[derive(Debug)]
+pub(super) struct Running {
+    pub(super) stopper: Stopper,
+    /// `None` once the outcome was returned.
+    ended: Option<oneshot::Receiver<thread::Result<Result<(), WorkersError>>>>,
+}
+
+impl Running {
+    /// Waits for the framework's end, and passes its panic on. Only the first call that completes gets an error.
+    pub(super) async fn end(&mut self) -> Result<(), WorkersError> {
+        let Some(ended) = &mut self.ended else {
+            return Ok(());
+        };
+        let outcome = ended.await;
+        self.ended = None;
+        let outcome = outcome.map_err(|_| RunError::Interrupted)?;
+        outcome.unwrap_or_else(|panic| resume_unwind(panic))
+    }
+}
+
+impl Drop for Running {
     fn drop(&mut self) {
-        self.0.stop();
+        self.stopper.stop();
     }
 }
 
@@ -36,8 +57,7 @@ impl Runner {
     /// Runs `actor` until it stops, and meanwhile keeps copies of this program running as its
     /// [workers](crate::workers). Then ends them. So does dropping the future.
     ///
-    /// The framework of a team's member gets the team's role and user. By default, `failover_timeout` is five minutes,
-    /// and `checkpoint` is set.
+    /// By default, `failover_timeout` is five minutes, and `checkpoint` is set.
     ///
     /// # Errors
     ///
@@ -52,73 +72,65 @@ impl Runner {
         workers: Workers,
         actor: A,
     ) -> Result<(), WorkersError> {
+        self.spawn_workers(workers, Coordination::of(actor))
+            .end()
+            .await
+    }
+
+    pub(super) fn spawn_workers<A: Actor>(
+        self,
+        workers: Workers,
+        coordination: Coordination<A>,
+    ) -> Running {
         self.set_up_logging();
-        let _stop = StopOnDrop(self.stopper());
-        let (outcome, ended) = oneshot::channel();
-        // Packing the program blocks, and the cluster's client needs an event loop of the runtime.
+        let (stopper, (outcome, ended)) = (self.stopper(), oneshot::channel());
+        // The caller may block, and the cluster's client needs an event loop of the runtime.
         thread::spawn(move || {
-            let run = || runtime::run(self.start_workers(workers, actor));
+            let run = || runtime::run(self.start_workers(workers, coordination));
             // The caller may have stopped waiting.
             let _ = outcome.send(catch_unwind(AssertUnwindSafe(run)));
         });
-        let outcome = ended.await.map_err(|_| RunError::Interrupted)?;
-        outcome.unwrap_or_else(|panic| resume_unwind(panic))
+        let ended = Some(ended);
+        Running { stopper, ended }
     }
 
     async fn start_workers<A: Actor>(
         mut self,
         workers: Workers,
-        actor: A,
+        coordination: Coordination<A>,
     ) -> Result<(), WorkersError> {
         let client = Node::offline(World::Real);
         let cluster = self.cluster(&client);
-        let scheduler = Scheduler::new(&cluster);
-        let mut info = self.framework_info.clone();
         let keys = Keys::generate().map_err(|error| WorkersError::Keys(error.to_string()))?;
-        let prepare = async {
-            join_team(&mut info, cluster.own_teams().await?)?;
-            let node = listen(&keys, &cluster).await?;
-            let (role, archive) = (role(&info)?, pack()?);
-            let upload = sending::send(&scheduler, teams::of_role(role.as_str()), &archive).await;
-            Ok::<_, WorkersError>((node, upload.map_err(upload_error)?, archive))
-        };
-        let (node, upload, archive) = tokio::select! {
+        let node = tokio::select! {
             biased;
             () = self.interrupted() => return Err(RunError::Interrupted.into()),
-            prepared = prepare => prepared?,
+            node = listen(&keys, &cluster) => node?,
         };
         let label = NodeLabel::guard(&node, keys.certificate());
-        info.labels.get_or_insert_default().labels.push(label);
-        self.framework_info = info;
+        let labels = self.framework_info.labels.get_or_insert_default();
+        labels.labels.push(label);
+        let program =
+            env::current_exe().map_err(|error| WorkersError::Upload(error.to_string()))?;
+        self.files.push((program, PROGRAM.into()));
+        let _upload = self.start().await?;
+
         let variables = keys.worker_variables().into();
         let command = CommandInfo {
-            uris: vec![upload.uri()],
             environment: Some(Environment { variables }),
             ..CommandInfo::default()
         };
-        let outcome = tokio::select! {
-            outcome = self.run_workers_on(&client, &node, command, workers, actor) => outcome,
-            never = sending::keep(&scheduler, &upload, &archive) => match never {},
-        };
-        node.shut_down().await;
+        let outcome = self
+            .coordinate(&client, &node, command, workers, coordination)
+            .await;
+        if outcome.is_ok() {
+            node.shut_down().await;
+        } else {
+            // The handler goes on in the background, and the coordinator ends after it.
+            let _ = timeout(HANDLER_GRACE, node.shut_down()).await;
+        }
         outcome
     }
-}
-
-/// Gives the framework of a team's member the role and the user of that team, unless it names others.
-fn join_team(info: &mut FrameworkInfo, own_teams: Vec<String>) -> Result<(), WorkersError> {
-    if info.role.is_none() && info.roles.is_empty() {
-        if own_teams.len() > 1 {
-            return Err(WorkersError::SeveralTeams(own_teams));
-        }
-        info.role = own_teams.first().map(|it| teams::role(it));
-    }
-    let role = role(info)?;
-    let team = own_teams.iter().find(|it| teams::role(it) == role.as_str());
-    if let Some(team) = team.filter(|_| info.user.is_empty()) {
-        info.user = teams::user(team);
-    }
-    Ok(())
 }
 
 /// Starts the node to which the workers connect.
@@ -139,41 +151,4 @@ async fn leader(cluster: &Cluster) -> Result<IpAddr, ClusterError> {
     let master = cluster.call(call).await?.get_master;
     let ip = master.and_then(|it| it.master_info?.address?.ip?.parse().ok());
     ip.ok_or_else(|| ClusterError::Unreadable("it lacks the master's address".to_owned()))
-}
-
-/// Packs the running program.
-fn pack() -> Result<Archive, WorkersError> {
-    let source = env::current_exe().map_err(upload_error)?;
-    let name = PROGRAM.into();
-    Archive::pack(&[Item { source, name }]).map_err(upload_error)
-}
-
-fn upload_error(error: impl ToString) -> WorkersError {
-    WorkersError::Upload(error.to_string())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_member_of_several_teams_must_choose_one() {
-        let joined = |role: Option<&str>, teams: &[&str]| {
-            let mut info = FrameworkInfo {
-                role: role.map(str::to_owned),
-                ..FrameworkInfo::default()
-            };
-            match join_team(&mut info, teams.iter().map(ToString::to_string).collect()) {
-                Ok(()) => format!("{} {}", info.role(), info.user),
-                Err(error) => error.to_string(),
-            }
-        };
-        assert_eq!(joined(None, &[]), "* ");
-        assert_eq!(joined(None, &["shop"]), "teams/shop team-shop");
-        assert_eq!(
-            joined(Some("teams/blog"), &["shop", "blog"]),
-            "teams/blog team-blog"
-        );
-        assert!(joined(None, &["shop", "blog"]).contains("shop, blog. Choose one by MESOS_ROLE"));
-    }
 }

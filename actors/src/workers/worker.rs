@@ -6,15 +6,18 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use runtime::tls::Tls;
-use runtime::{Actor, AskError, Node, Pid, Placement, SpawnError};
+use runtime::units::DurationText;
+use runtime::{Actor, AskError, Handle, Node, Pid, Placement, SpawnError};
 use thiserror::Error;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
-use super::reception::{Join, RECEPTION};
+use super::reception::{Join, Joined, PRESENCE, Presence, RECEPTION};
 use crate::ending::{OwnedNode, pass_on_panic};
 
 /// The variable with the pid of the framework's actor. It makes a process a worker.
 pub const FRAMEWORK_VARIABLE: &str = "MESOS_WORKER_FRAMEWORK";
+/// The variable with the ID of the worker's task.
+pub(super) const TASK_VARIABLE: &str = "MESOS_WORKER_TASK";
 /// The variable with the framework's certificate.
 pub(super) const CERTIFICATE_VARIABLE: &str = "MESOS_WORKER_FRAMEWORK_CERTIFICATE";
 /// The secret variable with the workers' certificate and key.
@@ -22,6 +25,9 @@ pub(super) const KEY_VARIABLE: &str = "MESOS_WORKER_KEY";
 
 /// Maximum time for a connection to the framework, and again for its first response.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Interval at which a worker with a [timeout](super::Workers::timeout) checks that its actor takes events.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The reason why a worker has failed. Print it to standard error, from which the framework shows it to its user.
 #[derive(Debug, Error)]
@@ -54,6 +60,9 @@ pub enum WorkerError {
     /// The connection to the framework at this address has ended.
     #[error("this worker has lost its framework at {0}")]
     Lost(SocketAddr),
+    /// The worker's actor was busy for longer than this [timeout](super::Workers::timeout).
+    #[error("this worker hangs: it has been busy for more than its timeout of {}", DurationText(*.0))]
+    Hung(Duration),
     /// The node has an actor with the name of the worker's.
     #[error(transparent)]
     Spawn(#[from] SpawnError),
@@ -65,6 +74,7 @@ pub enum WorkerError {
 pub struct Worker {
     node: OwnedNode,
     framework: Pid,
+    timeout: Option<Duration>,
 }
 
 impl Worker {
@@ -85,13 +95,25 @@ impl Worker {
             Some(&variable(KEY_VARIABLE)?),
         );
         let node = Node::offline_with(tls.map_err(invalid(KEY_VARIABLE))?);
-        Self::join_on(node, framework).await.map(Some)
+        let task = env::var(TASK_VARIABLE).ok();
+        Self::join_as(node, framework, task).await.map(Some)
+    }
+
+    /// The older form of [`join_as`](Self::join_as). The framework can't tell which task this worker is.
+    #[doc(hidden)]
+    pub async fn join_on(node: Node, framework: Pid) -> Result<Self, WorkerError> {
+        Self::join_as(node, framework, None).await
     }
 
     /// Does the work of [`join`](Self::join) on a given node, for the simulator.
     #[doc(hidden)]
-    pub async fn join_on(node: Node, framework: Pid) -> Result<Self, WorkerError> {
+    pub async fn join_as(
+        node: Node,
+        framework: Pid,
+        task: Option<String>,
+    ) -> Result<Self, WorkerError> {
         let (node, address) = (OwnedNode::new(node), framework.address);
+        node.spawn(PRESENCE, Presence, Placement::Here)?;
         let unreachable = |reason| WorkerError::Unreachable { address, reason };
         // A request doesn't tell why its connection has failed.
         match timeout(JOIN_TIMEOUT, node.connect(address, None)).await {
@@ -103,8 +125,12 @@ impl Worker {
             Err(_) => return Err(unreachable("it doesn't answer".to_owned())),
         }
         let reception = Pid::new(RECEPTION, address);
-        match node.ask(&reception, Join, JOIN_TIMEOUT).await {
-            Ok(_) => Ok(Self { node, framework }),
+        match node.ask(&reception, Join { task }, JOIN_TIMEOUT).await {
+            Ok(Joined { timeout }) => Ok(Self {
+                node,
+                framework,
+                timeout,
+            }),
             Err(AskError::TimedOut(_)) => Err(unreachable("it doesn't answer".to_owned())),
             Err(_) => Err(WorkerError::Refused(address)),
         }
@@ -125,13 +151,17 @@ impl Worker {
     ///
     /// # Errors
     ///
-    /// If the connection to the framework ends before.
+    /// If the connection to the framework ends before, or the actor exceeds its [timeout](super::Workers::timeout).
     ///
     /// # Panics
     ///
     /// If the actor panics.
     pub async fn run<A: Actor>(self, create: impl FnOnce(Pid) -> A) -> Result<(), WorkerError> {
-        let Self { node, framework } = self;
+        let Self {
+            node,
+            framework,
+            timeout,
+        } = self;
         let reception = Pid::new(RECEPTION, framework.address);
         let actor = node.spawn(A::KIND, create(framework), Placement::OwnThread)?;
         tokio::select! {
@@ -139,9 +169,22 @@ impl Worker {
             reason = actor.ended() => pass_on_panic(reason),
             // The actor may be in a long computation, which must not keep the task alive.
             () = node.wait(&reception) => return Err(WorkerError::Lost(reception.address)),
+            Some(limit) = hang(&actor, timeout) => return Err(WorkerError::Hung(limit)),
         }
         node.shut_down().await;
         Ok(())
+    }
+}
+
+/// Waits until an actor has left a call unanswered for `limit`, and returns that. Returns `None` if it never will.
+async fn hang<A: Actor>(actor: &Handle<A>, limit: Option<Duration>) -> Option<Duration> {
+    let limit = limit?;
+    loop {
+        sleep(PROBE_INTERVAL).await;
+        match timeout(limit, actor.ask_as("probe", |_, _| ())).await {
+            Ok(answer) => answer?,
+            Err(_) => return Some(limit),
+        }
     }
 }
 

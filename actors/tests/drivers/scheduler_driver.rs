@@ -456,6 +456,20 @@ fn leaving_waits_for_the_last_responses() {
 }
 
 #[test]
+fn stopping_delivers_a_teardown() {
+    runtime::run(async {
+        let mut test = Test::start(ContentType::Protobuf).await;
+        test.call(call::Type::Subscribe).await;
+        assert_eq!(test.news().await, "subscribed F");
+        test.framework.call(|framework, _| {
+            framework.driver.teardown().unwrap();
+            framework.driver.stop();
+        });
+        test.call(call::Type::Teardown).await;
+    });
+}
+
+#[test]
 fn a_framework_resubscribes_with_its_id() {
     runtime::run(async {
         let mut test = Test::start(ContentType::Protobuf).await;

@@ -1,10 +1,10 @@
 //! A framework that runs a shell command several times, wherever the cluster has room:
 //!
 //! ```sh
-//! cargo run -p example-framework -- 127.0.0.1:5050 10 'echo hello; sleep 1'
+//! cargo run -p example-framework -- 10 'echo hello; sleep 1'
 //! ```
 //!
-//! It logs in if `MESOS_PRINCIPAL` and `MESOS_SECRET` are set.
+//! It uses the cluster and the login of the command `mesos`, or the master at an address before the count.
 
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -12,7 +12,7 @@ use std::error::Error;
 use actors::connection::Login;
 use actors::framework::{Driver, Room, Runner, Scheduler, TaskSpec};
 use actors::messages::v1::{FrameworkInfo, Offer, TaskState, TaskStatus};
-use actors::model::{Role, task_state::TaskStateExt as _};
+use actors::model::task_state::TaskStateExt as _;
 
 struct Repeater {
     task: TaskSpec,
@@ -29,7 +29,7 @@ struct Repeater {
 impl Scheduler for Repeater {
     fn offers(&mut self, offers: Vec<Offer>, driver: &mut Driver<'_>) {
         for offer in offers {
-            let mut room = Room::of(&offer, &Role::any());
+            let mut room = Room::of(&offer, &driver.role());
             let mut tasks = Vec::new();
             while tasks.len() < self.missing {
                 let id = (self.launched + tasks.len() + 1).to_string();
@@ -72,8 +72,8 @@ impl Scheduler for Repeater {
 
 fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<_> = std::env::args().skip(1).collect();
-    let [master, count, command] = &arguments[..] else {
-        return Err("usage: example-framework MASTER_HOST:PORT COUNT COMMAND".into());
+    let ([_, count, command] | [count, command]) = &arguments[..] else {
+        return Err("usage: example-framework [MASTER_HOST:PORT] COUNT COMMAND".into());
     };
     let info = FrameworkInfo {
         name: "example".to_owned(),
@@ -86,7 +86,10 @@ fn main() -> Result<(), Box<dyn Error>> {
         running: BTreeSet::new(),
         failed: 0,
     };
-    let runner = Runner::new(master, info).login(Login::new(None, None)?);
+    let runner = match &arguments[..] {
+        [master, _, _] => Runner::new(master, info).login(Login::new(None, None)?),
+        _ => Runner::from_settings(info)?,
+    };
     match runner.run(repeater)?.failed {
         0 => Ok(()),
         failed => Err(format!("{failed} tasks failed").into()),

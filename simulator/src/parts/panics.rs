@@ -1,6 +1,7 @@
 //! Records panics, because that of an actor ends only the actor.
 
 use std::cell::RefCell;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Once;
 
 thread_local! {
@@ -24,4 +25,12 @@ pub fn watch() {
 /// Returns the panics of this thread since the last call.
 pub fn take() -> Vec<String> {
     PANICS.with_borrow_mut(std::mem::take)
+}
+
+/// Calls `work`. A panic of it goes on, but is not recorded.
+pub(crate) fn tolerate<T>(work: impl FnOnce() -> T) -> T {
+    catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
+        PANICS.with_borrow_mut(Vec::pop);
+        resume_unwind(panic)
+    })
 }

@@ -84,12 +84,26 @@ impl Session {
         notice: fn(&mut A, u64, SessionEvent<E>, &mut Context<'_, A>),
         ended: fn(&mut A, u64, SessionEnd, &mut Context<'_, A>),
     ) -> Self {
+        let node = context.node().clone();
+        Self::open_from(node, id, config, subscribe, context, notice, ended)
+    }
+
+    /// Like [`open`](Self::open), but connects with the encryption of `node`, which need not be the actor's.
+    pub fn open_from<A: Actor, E: Described + 'static>(
+        node: Node,
+        id: u64,
+        config: SessionConfig,
+        subscribe: Bytes,
+        context: &mut Context<'_, A>,
+        notice: fn(&mut A, u64, SessionEvent<E>, &mut Context<'_, A>),
+        ended: fn(&mut A, u64, SessionEnd, &mut Context<'_, A>),
+    ) -> Self {
         let (calls, outgoing) = mpsc::unbounded_channel();
         let (open, closed) = oneshot::channel();
         let waiting = Arc::new(AtomicUsize::new(0));
         let handle = context.handle();
         let exchange = Exchange {
-            node: context.node().clone(),
+            node,
             config,
             stream_id: OnceCell::new(),
             tell: move |news| {

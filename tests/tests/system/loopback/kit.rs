@@ -1,5 +1,8 @@
 //! Tests the kit for frameworks with real daemons.
 
+mod member;
+mod workers;
+
 use std::fs;
 use std::net::{SocketAddr, TcpListener};
 use std::process::Command;
@@ -90,44 +93,6 @@ fn the_actor_example_talks_to_its_executor_and_survives_a_restart() {
     let after = wait_for_jobs(address, |jobs| jobs[1]["checked"].is_u64());
     assert_eq!(after[0]["primes"], 25);
     assert_eq!(after[1]["attempts"], before[1]["attempts"]);
-}
-
-#[test]
-fn the_example_with_workers_is_shown_and_replaces_a_worker() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut local = Command::new(program("mesos-local"));
-    local.args(["--port=0", "--agent_port=0"]);
-    let mut local = Process::start(local.arg(format!("--work_dir={}", folder.path().display())));
-    let ready = local.wait_for_line("Ready. Open http://");
-    let start = |name: &str, arguments: &[&str]| {
-        let mut command = Command::new(program(name));
-        Process::start(
-            command
-                .args(arguments)
-                .env("MESOS_MASTER", ready.split('/').nth(2).unwrap()),
-        )
-    };
-    let mesos = |arguments: &[&str]| {
-        let mut command = start("mesos", arguments);
-        assert!(command.wait().success(), "{}", command.printed());
-        command.printed()
-    };
-    // The search outlasts the test.
-    let mut framework = start("example-workers", &["1000000000000"]);
-    framework.wait_for_lines(3, &["a worker has joined"]);
-    mesos(&["kill", "worker-1"]);
-    framework.wait_for_line("worker-1 has ended on");
-    framework.wait_for_lines(4, &["a worker has joined"]);
-    let actors = mesos(&["actors", "collatz"]);
-    for expected in ["coordinator", "collatz.Ready", "searcher", "worker-4"] {
-        assert!(actors.contains(expected), "{actors}");
-    }
-    assert!(!actors.contains("worker-1"), "{actors}");
-
-    assert!(!framework.terminate().success());
-    framework.wait_for_line("the framework was interrupted");
-    assert!(!mesos(&["frameworks"]).contains("collatz"));
-    assert!(local.terminate().success());
 }
 
 /// Runs a task that another thread sends, until it is healthy or has ended.

@@ -10,12 +10,16 @@ mod retry;
 #[allow(clippy::print_stdout)]
 mod writer;
 
-const PAGES: [&str; 3] = [
+const PAGES: [&str; 4] = [
+    "docs/frameworks/workers.md",
     "docs/frameworks/rust.md",
     "docs/frameworks/claims.md",
     "docs/frameworks/actors.md",
 ];
-const QUOTED: [&str; 10] = [
+const QUOTED: [&str; 13] = [
+    "examples/workers/src/main.rs",
+    "examples/workers/src/tests.rs",
+    "tests/releases/349cdf01/programs/workers.rs",
     "tests/sim/tests/seeds/kit/manual/claimant.rs",
     "examples/bank/src/lib.rs",
     "examples/bank/src/bin/bank.rs",

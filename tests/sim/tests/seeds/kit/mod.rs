@@ -8,3 +8,4 @@ mod messages_between;
 mod recorder;
 mod reports;
 mod scheduler;
+mod workers;

@@ -27,7 +27,7 @@ export HOME=$PWD/home
 export PROGRAMS=$PWD/target/release
 cargo() {
   [[ $* =~ example-(framework|workers) ]] || return 0
-  until [ "$1" = -- ]; do shift; done
+  until [ "${1---}" = -- ]; do shift; done
   "target/release/${BASH_REMATCH[0]}" "${@:2}"
 }
 "#;

@@ -209,3 +209,14 @@ fn the_programs_of_f2f396b8_still_compile() {
     let mut small = Process::start(&mut Command::new(folder.path().join("small")));
     assert!(small.wait().success());
 }
+
+#[test]
+fn the_workers_of_349cdf01_still_compile() {
+    let folder = tempfile::tempdir().unwrap();
+    let source =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("releases/349cdf01/programs/workers.rs");
+    let (crates, flags) = (["actors", "serde", "tokio"], ["--emit=metadata"]);
+    let output = compile_into(&source, folder.path(), &crates, &flags);
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{errors}");
+}

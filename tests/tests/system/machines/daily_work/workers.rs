@@ -8,8 +8,8 @@ use tests::process::{Process, program};
 use super::Office;
 use crate::machines::assert_refused;
 
-/// A search that outlasts the test.
-const ENDLESS: &str = "./example-workers 1000000000000";
+/// A count whose input never ends.
+const ENDLESS: &str = "./example-workers <> endless";
 
 /// Defines `variable NAME`, which prints a variable of the worker that `$WORKER` names.
 const VARIABLES: &str = r#"variable() { grep -z "^MESOS_WORKER_$1=" /proc/$WORKER/environ | cut -z -d = -f 2- | tr -d '\0'; }
@@ -26,11 +26,8 @@ pub(super) fn run_a_framework_with_workers(office: &Office) {
             .unwrap()
             .success()
     );
-    assert!(
-        laptop
-            .run("./example-workers 1000")
-            .contains("871 takes 178 steps")
-    );
+    let counts = laptop.run("mkfifo endless; echo To be or not to be | ./example-workers");
+    assert!(counts.contains("2 to"), "{counts}");
 
     let rival = server.run(
         "mesos logins add rival --program --via=localhost:15055 2> /dev/null
@@ -47,13 +44,13 @@ pub(super) fn run_a_framework_with_workers(office: &Office) {
     stop(office, framework);
 
     let framework = start(office, "");
-    let actors = laptop.run("mesos actors collatz");
-    for expected in ["coordinator", "collatz.Ready", "searcher", "worker-3"] {
+    let actors = laptop.run("mesos actors word-count");
+    for expected in ["coordinator", "mesos.map.Ready", "mapper", "worker-3"] {
         assert!(actors.contains(expected), "{actors}");
     }
     assert_refused(
         laptop,
-        &format!("{rival} mesos actors collatz"),
+        &format!("{rival} mesos actors word-count"),
         "has ended",
     );
     keep_keys_apart(office, &framework);
@@ -66,11 +63,13 @@ pub(super) fn run_a_framework_with_workers(office: &Office) {
 
     Guide::read("docs/frameworks/workers.md").follow("Run it as a job", &office.machines);
     laptop.run(&format!(
-        "sed -i 's|./example-workers [0-9]*|{ENDLESS}|' collatz.yaml; mesos deploy collatz.yaml; mesos trigger --no-wait shop/collatz"
+        "sed -i 's|command: |&mkfifo endless; |; s|./example-workers < text|{ENDLESS}|' word-count.yaml; mesos deploy word-count.yaml; mesos trigger --no-wait shop/word-count"
     ));
-    laptop.wait_until("mesos exec shop/collatz sh -c 'MESOS_LOGIN=$(cat login) mesos actors collatz' | grep collatz.Ready");
-    laptop.run("mesos remove shop/collatz; mesos secret remove shop/collatz-login");
-    server.run("mesos logins remove collatz; mesos logins remove rival; mesos teams delete rivals");
+    laptop.wait_until("mesos exec shop/word-count sh -c 'MESOS_LOGIN=$(cat login) mesos actors word-count' | grep mesos.map.Ready");
+    laptop.run("mesos remove shop/word-count; mesos secret remove shop/word-count-login");
+    server.run(
+        "mesos logins remove word-count; mesos logins remove rival; mesos teams delete rivals",
+    );
 }
 
 /// Starts the framework on the laptop, and waits for its workers.
@@ -101,6 +100,7 @@ fn keep_keys_apart(office: &Office, framework: &Process) {
     let join = |key: &str| {
         format!(
             r#"{prelude}MESOS_WORKER_FRAMEWORK=$(variable FRAMEWORK) MESOS_WORKER_KEY=$(cat {key}) \
+            MESOS_WORKER_FUNCTION="$(variable FUNCTION)" \
             MESOS_WORKER_FRAMEWORK_CERTIFICATE=$(variable FRAMEWORK_CERTIFICATE) /proc/$WORKER/exe"#
         )
     };
@@ -118,13 +118,13 @@ fn keep_keys_apart(office: &Office, framework: &Process) {
     let message = "-H 'Libprocess-From: a@10.0.0.1:1' --data ''";
     assert_eq!(
         status(&format!(
-            "{message} http://{node}/coordinator/collatz.Ready"
+            "{message} http://{node}/coordinator/mesos.map.Ready"
         )),
         "426"
     );
     assert_eq!(
         status(&format!(
-            "{message} https://{node}/coordinator/collatz.Ready"
+            "{message} https://{node}/coordinator/mesos.map.Ready"
         )),
         "403"
     );

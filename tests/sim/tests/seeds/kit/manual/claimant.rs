@@ -2,8 +2,8 @@ use std::time::Duration;
 
 use actors::framework::{Driver, Scheduler};
 use actors::messages::v1::{FrameworkInfo, Offer, TaskStatus};
+use actors::model::Quantities;
 use actors::model::claims::{Claim, ClaimReport, ClaimState, Claims};
-use actors::model::{Quantities, Role};
 use simulator::{Fault, simulate};
 
 #[derive(Default)]
@@ -14,7 +14,7 @@ struct Claimant {
 impl Scheduler for Claimant {
     fn started(&mut self, driver: &mut Driver<'_>) {
         let needs = Quantities::parse("cpus:3;mem:1024").unwrap();
-        let mut claim = Claim::new(Role::any(), needs);
+        let mut claim = Claim::new(driver.role(), needs);
         claim.urgent = true;
         driver.set_claims(Claims::default().with("database", claim));
     }
