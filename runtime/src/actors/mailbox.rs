@@ -104,6 +104,7 @@ pub struct Declared {
     pub kind: &'static str,
     /// The names of its messages with their help texts, in alphabetical order.
     pub messages: Vec<(&'static str, &'static str)>,
+    #[allow(dead_code, reason = "only attachments read it, and they are optional")]
     pub(crate) attached: ActorAttachments,
     /// The value that a server has attached.
     pub attachment: Option<Box<dyn Any + Send + Sync>>,
