@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use master_core::allocator::messages::{Input, Offers};
+use master_core::allocator::messages::{self, Input, Offers};
 use master_core::allocator::{Allocator as Core, Config, Explanation, Figures};
 use model::ids::FrameworkId;
 use runtime::metrics::{Counter, Timer as Timing};
@@ -174,14 +174,53 @@ fn quota_metrics(figures: &Figures) -> Vec<(String, f64)> {
     metrics.into_iter().collect()
 }
 
+/// Declares a message for each variant of [`Input`].
+macro_rules! inputs {
+    ($($name:ident: $help:literal,)+) => {
+        /// Sends an input to the allocator, as the message in its variant.
+        pub(crate) fn send(input: Input, allocator: &Pid, context: &Context<'_, impl Actor>) {
+            match input {
+                $(Input::$name(message) => context.send_local(allocator, message),)+
+            }
+        }
+
+        fn declare_inputs(declaration: &mut Declaration<Allocator>) {
+            $(declaration.on_local($help, |allocator, _, message: messages::$name, context| {
+                allocator.input(message.into(), context);
+            });)+
+        }
+    };
+}
+
+inputs! {
+    AddAgent: "Adds an agent with its resources.",
+    RemoveAgent: "Removes an agent, and all that was offered or allocated on it.",
+    UpdateAgent: "Changes an agent's description or resources.",
+    ActivateAgent: "Offers an agent's resources again.",
+    DeactivateAgent: "Stops offering an agent's resources.",
+    UpdateMaintenance: "Replaces the operator's plans for an agent.",
+    AddFramework: "Adds a framework.",
+    RemoveFramework: "Removes a framework, and frees its resources.",
+    UpdateFramework: "Changes a framework's description.",
+    ActivateFramework: "Makes offers to a framework again.",
+    DeactivateFramework: "Stops making offers to a framework.",
+    RecoverResources: "Frees resources that were declined, or whose task has ended.",
+    UpdateAllocation: "Applies the operations of an accepted offer.",
+    SuppressOffers: "Stops the offers for roles of a framework.",
+    ReviveOffers: "Resumes the offers for roles of a framework, and drops its filters.",
+    UpdateWeights: "Changes the weights of roles.",
+    UpdateQuota: "Changes the quotas of roles.",
+    UpdateWhitelist: "Replaces the list of hosts that may be offered.",
+    AwaitAgents: "Pauses after a failover, until enough agents are back.",
+    UpdateEarmarks: "Replaces the room that claims hold on an agent.",
+    UpdateUrgentNeeds: "Replaces the urgent claims of a framework.",
+}
+
 impl Actor for Allocator {
     const KIND: &'static str = "allocator";
 
     fn declare(declaration: &mut Declaration<Self>) {
-        declaration.on_local(
-            "An agent, a framework or its resources changed.",
-            |allocator, _, input: Input, context| allocator.input(input, context),
-        );
+        declare_inputs(declaration);
     }
 
     fn initialize(&mut self, context: &mut Context<'_, Self>) {

@@ -10,6 +10,7 @@ use runtime::Context;
 use runtime::http::StreamHead;
 
 use crate::actor::Master;
+use crate::allocator;
 use crate::calls::Audience;
 use crate::launch_trace;
 use crate::logins::check_secret;
@@ -59,7 +60,7 @@ impl Master {
                 port,
                 limit,
             } => self.probe_host(agent, (host, port), limit, context),
-            Effect::Allocator(input) => context.send_local(&self.allocator, input),
+            Effect::Allocator(input) => allocator::send(input, &self.allocator, context),
             Effect::Write { ticket, operation } => {
                 context.send_local(&self.registrar, Apply { ticket, operation });
             }

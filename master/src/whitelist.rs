@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use daemon::text_file::{LineError, TextFile};
-use master_core::allocator::messages::{Input, UpdateWhitelist};
+use master_core::allocator::messages::UpdateWhitelist;
 use runtime::metrics::{Gauge, Metrics};
 use runtime::{Actor, Context, Declaration, Pid};
 use tracing::{info, warn};
@@ -57,7 +57,7 @@ impl Whitelist {
         if self.hosts != former
             && let Some(hosts) = self.hosts()
         {
-            context.send_local(&self.allocator, Input::from(UpdateWhitelist { hosts }));
+            context.send_local(&self.allocator, UpdateWhitelist { hosts });
         }
     }
 

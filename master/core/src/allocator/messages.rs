@@ -275,12 +275,9 @@ impl Offers {
     }
 }
 
-runtime_core::local_message!(
-    Input = "mesos.allocator.Input",
-    Offers = "mesos.allocator.Offers",
-);
+runtime_core::local_message!(Offers = "mesos.allocator.Offers");
 
-/// An event for the allocator.
+/// An event for the allocator. Between actors, it travels as the message in its variant.
 #[derive(Debug, Clone, PartialEq)]
 #[expect(missing_docs, reason = "each variant has the type of its name")]
 pub enum Input {
@@ -309,6 +306,10 @@ pub enum Input {
 
 macro_rules! inputs {
     ($($name:ident),+ $(,)?) => {$(
+        impl runtime_core::LocalMessage for $name {
+            const NAME: &'static str = concat!("mesos.allocator.", stringify!($name));
+        }
+
         impl From<$name> for Input {
             fn from(message: $name) -> Self {
                 Self::$name(message)

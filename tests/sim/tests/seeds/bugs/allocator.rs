@@ -1,6 +1,8 @@
 //! Bugs of the allocator, or of the master's messages to it.
 
-use master_core::allocator::messages::{Input, Offers};
+use master_core::allocator::messages::{
+    ActivateAgent, ActivateFramework, AddAgent, Offers, RecoverResources, ReviveOffers,
+};
 
 use crate::seams::Fate::{self, Passes, Vanishes};
 use crate::seams::{Memory, Seam};
@@ -8,10 +10,7 @@ use crate::seams::{Memory, Seam};
 /// Never frees some resources.
 pub fn leaks_an_allocation(seam: Seam<'_>, memory: &mut Memory) -> Fate {
     match seam {
-        Seam::Message(_, message)
-            if matches!(message.downcast_ref(), Some(Input::RecoverResources(_)))
-                && memory.strikes(30) =>
-        {
+        Seam::Message(_, message) if message.is::<RecoverResources>() && memory.strikes(30) => {
             Vanishes
         }
         _ => Passes,
@@ -21,7 +20,7 @@ pub fn leaks_an_allocation(seam: Seam<'_>, memory: &mut Memory) -> Fate {
 /// Ignores some filters.
 pub fn forgets_a_filter(seam: Seam<'_>, memory: &mut Memory) -> Fate {
     if let Seam::Message(_, message) = seam
-        && let Some(Input::RecoverResources(message)) = message.downcast_mut()
+        && let Some(message) = message.downcast_mut::<RecoverResources>()
         && memory.strikes(3)
     {
         message.refuse = None;
@@ -32,7 +31,7 @@ pub fn forgets_a_filter(seam: Seam<'_>, memory: &mut Memory) -> Fate {
 /// Frees some resources twice.
 pub fn recovers_twice(seam: Seam<'_>, memory: &mut Memory) -> Fate {
     if let Seam::Message(mail, message) = seam
-        && let Some(message @ Input::RecoverResources(_)) = message.downcast_ref()
+        && let Some(message) = message.downcast_ref::<RecoverResources>()
         && memory.strikes(10)
     {
         mail.node
@@ -64,7 +63,7 @@ pub fn offers_twice(seam: Seam<'_>, memory: &mut Memory) -> Fate {
 /// Treats a reregistered agent as if it had no tasks.
 pub fn forgets_what_a_returning_agent_runs(seam: Seam<'_>, _: &mut Memory) -> Fate {
     if let Seam::Message(_, message) = seam
-        && let Some(Input::AddAgent(message)) = message.downcast_mut()
+        && let Some(message) = message.downcast_mut::<AddAgent>()
     {
         message.used.clear();
     }
@@ -74,11 +73,7 @@ pub fn forgets_what_a_returning_agent_runs(seam: Seam<'_>, _: &mut Memory) -> Fa
 /// Keeps filters after a REVIVE call.
 pub fn forgets_a_revival(seam: Seam<'_>, _: &mut Memory) -> Fate {
     match seam {
-        Seam::Message(_, message)
-            if matches!(message.downcast_ref(), Some(Input::ReviveOffers(_))) =>
-        {
-            Vanishes
-        }
+        Seam::Message(_, message) if message.is::<ReviveOffers>() => Vanishes,
         _ => Passes,
     }
 }
@@ -86,10 +81,7 @@ pub fn forgets_a_revival(seam: Seam<'_>, _: &mut Memory) -> Fate {
 /// Makes no offers to some frameworks that reconnect.
 pub fn forgets_to_activate_a_framework(seam: Seam<'_>, memory: &mut Memory) -> Fate {
     match seam {
-        Seam::Message(_, message)
-            if matches!(message.downcast_ref(), Some(Input::ActivateFramework(_)))
-                && memory.strikes(2) =>
-        {
+        Seam::Message(_, message) if message.is::<ActivateFramework>() && memory.strikes(2) => {
             Vanishes
         }
         _ => Passes,
@@ -99,11 +91,7 @@ pub fn forgets_to_activate_a_framework(seam: Seam<'_>, memory: &mut Memory) -> F
 /// Makes no offers for agents that reconnect.
 pub fn forgets_to_activate_an_agent(seam: Seam<'_>, _: &mut Memory) -> Fate {
     match seam {
-        Seam::Message(_, message)
-            if matches!(message.downcast_ref(), Some(Input::ActivateAgent(_))) =>
-        {
-            Vanishes
-        }
+        Seam::Message(_, message) if message.is::<ActivateAgent>() => Vanishes,
         _ => Passes,
     }
 }
@@ -111,7 +99,7 @@ pub fn forgets_to_activate_an_agent(seam: Seam<'_>, _: &mut Memory) -> Fate {
 /// Repeats a REVIVE call to the allocator thousands of times.
 pub fn is_flooded(seam: Seam<'_>, _: &mut Memory) -> Fate {
     if let Seam::Message(mail, message) = seam
-        && let Some(message @ Input::ReviveOffers(_)) = message.downcast_ref()
+        && let Some(message) = message.downcast_ref::<ReviveOffers>()
     {
         for _ in 0..2_000 {
             mail.node

@@ -1,7 +1,7 @@
 //! Bugs with reservations, volumes, quota and drains.
 
 use agent_core::checkpoint::{Key, Record};
-use master_core::allocator::messages::Input;
+use master_core::allocator::messages::{UpdateAgent, UpdateQuota};
 use messages::internal::{
     AcknowledgeOperationStatusMessage, ApplyOperationMessage, DrainSlaveMessage, PingSlaveMessage,
     UpdateOperationStatusMessage,
@@ -15,7 +15,7 @@ use crate::seams::{Memory, Seam};
 /// The master tells the allocator of guarantees, but of no limits.
 pub fn ignores_quota(seam: Seam<'_>, _: &mut Memory) -> Fate {
     if let Seam::Message(_, message) = seam
-        && let Some(Input::UpdateQuota(message)) = message.downcast_mut()
+        && let Some(message) = message.downcast_mut::<UpdateQuota>()
     {
         message.quotas.values_mut().for_each(|it| it.limits.clear());
     }
@@ -25,7 +25,7 @@ pub fn ignores_quota(seam: Seam<'_>, _: &mut Memory) -> Fate {
 /// The master tells the allocator of limits, but of no guarantees.
 pub fn ignores_guarantees(seam: Seam<'_>, _: &mut Memory) -> Fate {
     if let Seam::Message(_, message) = seam
-        && let Some(Input::UpdateQuota(message)) = message.downcast_mut()
+        && let Some(message) = message.downcast_mut::<UpdateQuota>()
     {
         for quota in message.quotas.values_mut() {
             quota.guarantees = Quantities::new();
@@ -48,7 +48,7 @@ pub fn doubts_every_operation(seam: Seam<'_>, _: &mut Memory) -> Fate {
 /// The master doesn't tell the allocator of operators' reservations.
 pub fn keeps_the_old_total(seam: Seam<'_>, _: &mut Memory) -> Fate {
     if let Seam::Message(_, message) = seam
-        && let Some(Input::UpdateAgent(message)) = message.downcast_mut()
+        && let Some(message) = message.downcast_mut::<UpdateAgent>()
     {
         message.total = None;
     }

@@ -1,6 +1,6 @@
 //! The scheduler's seeds with rivals: batches and other frameworks fill the cluster. All rules apply.
 
-use master_core::allocator::Input;
+use master_core::allocator::messages::{UpdateEarmarks, UpdateUrgentNeeds};
 use messages::internal::{KillTaskMessage, RunTaskMessage};
 
 use super::plan::Plan;
@@ -41,10 +41,7 @@ fn one() {
 fn holds_no_room(seam: Seam<'_>, _: &mut Memory) -> Fate {
     match seam {
         Seam::Message(_, message)
-            if matches!(
-                message.downcast_ref(),
-                Some(Input::UpdateEarmarks(_) | Input::UpdateUrgentNeeds(_))
-            ) =>
+            if message.is::<UpdateEarmarks>() || message.is::<UpdateUrgentNeeds>() =>
         {
             Vanishes
         }
