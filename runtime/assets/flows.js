@@ -1,10 +1,10 @@
 // The picture of who sends to whom: other nodes and clients on the left, this node's actors on the right.
 
-import { byId, html, number, svg } from "./common.js";
+import { byId, html, number, svg, table } from "./common.js";
 
 /**
  * @typedef {{name: string, is_here: boolean, node: string | null}} Party
- * @typedef {{from: Party, to: Party, count: number}} Flow
+ * @typedef {{from: Party, to: Party, count: number, names: string[]}} Flow
  * @typedef {Party & {x: number, y: number}} Box
  */
 
@@ -64,6 +64,17 @@ function drawBox({ name, node, is_here, x, y }, width, isStuck) {
 }
 
 /**
+ * Lists the messages on the arrows to this node's actors, without their packages.
+ * @param {Flow[]} flows
+ */
+function nameTable(flows) {
+  const rows = flows.filter((it) => it.names.length > 0).map(({ from, to, names }) => [
+    from.name, to.name, names.map((name) => name.slice(name.lastIndexOf(".") + 1)).join(", "),
+  ]);
+  return rows.length > 0 ? table([["From", ""], ["To", ""], ["Messages", ""]], rows) : "";
+}
+
+/**
  * Draws the picture. An arrow shows its rate, or its total while it is quiet.
  * @param {Flow[]} all
  * @param {Flow[]} before an earlier sample
@@ -111,5 +122,6 @@ export function drawFlows(all, before, seconds, stuck) {
   card.replaceChildren(
     svg("svg", { width, viewBox: `0 0 ${width} ${height}`, role: "img", "aria-label": "Messages between actors" }, arrow, ...edges, ...drawn),
     html("p.legend", `Dashed boxes are outside of this node. Arrows show messages per second, or their total while none flow.${part}`),
+    nameTable(flows),
   );
 }

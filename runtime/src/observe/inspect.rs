@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 
 pub use crate::actors::records::drops::Dropped;
 #[cfg(feature = "http")]
+pub use crate::observe::trace::guide::TracePart;
+#[cfg(feature = "http")]
 pub use crate::observe::trace::waterfall::{Phase, Row, Share, Span, Waterfall};
 pub use crate::remote::PeerView;
 
@@ -111,6 +113,9 @@ pub struct FlowView {
     pub to: Party,
     /// Number of messages.
     pub count: u64,
+    /// The names of the messages, those that the receiver has handled most often first. Empty if it is on another node.
+    #[serde(default)]
+    pub names: Vec<String>,
 }
 
 /// A sender or a receiver.

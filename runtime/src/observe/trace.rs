@@ -11,7 +11,7 @@
 mod collector;
 mod event;
 pub(crate) mod export;
-mod guide;
+pub(crate) mod guide;
 pub(crate) mod tracer;
 pub(crate) mod waterfall;
 

@@ -19,6 +19,8 @@ pub struct Activity {
     pub handled: BTreeMap<(Kind, Cow<'static, str>), Handled>,
     /// Received messages by sender.
     pub senders: Flows,
+    /// The position in `senders` of the event that is being handled.
+    sender: Option<usize>,
     /// The event whose handling took longest.
     pub slowest: Option<Slowest>,
     /// Timers and calls that the actor waits for, by their keys in its context.
@@ -42,6 +44,8 @@ pub struct Handled {
     pub waited: Duration,
     /// The longest time in the handler.
     pub slowest: Duration,
+    /// A bit for each position in [`Activity::senders`] from which such an event came.
+    pub(crate) senders: u64,
 }
 
 /// The event whose handling took longest.
@@ -73,17 +77,17 @@ pub struct Pending {
 impl Activity {
     /// Notes that the actor begins to handle an event.
     pub(crate) fn begin(&mut self, event: &Waiting, own: &Pid, now: Instant) {
-        match (event.kind, &event.from, event.party) {
+        self.sender = match (event.kind, &event.from, event.party) {
             (Kind::Message, Some(from), _) => {
                 let place = match from.address == own.address {
                     true => Place::Here,
                     false => Place::Node(from.address),
                 };
-                self.senders.count("", from.id.as_str(), place);
+                Some(self.senders.count("", from.id.as_str(), place))
             }
-            (_, _, Some(party)) => self.senders.count("", party, Place::Outside),
-            _ => {}
-        }
+            (_, _, Some(party)) => Some(self.senders.count("", party, Place::Outside)),
+            _ => None,
+        };
         self.current = Some((event.clone(), now));
     }
 
@@ -103,6 +107,7 @@ impl Activity {
 
     /// Notes that the event or the flush has ended.
     pub(crate) fn end(&mut self, now: Instant) {
+        let sender = self.sender.take();
         let Some((event, started)) = self.current.take() else {
             return;
         };
@@ -117,6 +122,7 @@ impl Activity {
         }
         let handled = self.handled.entry((event.kind, event.name)).or_default();
         handled.count += 1;
+        handled.senders |= sender.map_or(0, |position| 1 << position);
         handled.total += took;
         handled.waited += started - event.since;
         handled.slowest = handled.slowest.max(took);

@@ -43,7 +43,8 @@ pub struct Flows(pub Vec<Flow>);
 
 impl Flows {
     /// Counts a message. Actors of other nodes are counted together if their names differ only by a number or a UUID.
-    pub(crate) fn count(&mut self, own: &str, other: &str, place: Place) {
+    /// Returns the position of its flow, which never changes.
+    pub(crate) fn count(&mut self, own: &str, other: &str, place: Place) -> usize {
         // Each request has a short-lived actor, and these would soon fill the table.
         let own = if is_request(own) { family(own) } else { own };
         let place = match place {
@@ -52,14 +53,15 @@ impl Flows {
         };
         let is_here = place == Place::Here;
         let other = clip(if is_here { other } else { family(other) });
-        let is_it = |flow: &&mut Flow| {
+        let is_it = |(_, flow): &(usize, &mut Flow)| {
             flow.other == other && flow.own == own && (flow.place == Place::Here) == is_here
         };
-        if let Some(flow) = self.0.iter_mut().find(is_it) {
+        if let Some((position, flow)) = self.0.iter_mut().enumerate().find(is_it) {
             flow.count += 1;
             if flow.place != place {
                 flow.place = Place::Outside;
             }
+            position
         } else if self.0.len() < MAX_FLOWS || (own, other, is_here) == ("", OTHERS, false) {
             self.0.push(Flow {
                 own: own.to_owned(),
@@ -67,8 +69,9 @@ impl Flows {
                 place,
                 count: 1,
             });
+            self.0.len() - 1
         } else {
-            self.count("", OTHERS, Place::Outside);
+            self.count("", OTHERS, Place::Outside)
         }
     }
 }

@@ -20,6 +20,13 @@ const MAX_PEERS: usize = 50;
 /// Time from which a handler, a waiting event or a call counts as trouble.
 const TROUBLE_MS: f64 = 1000.0;
 
+impl NodeView {
+    /// Describes a node of this process, as its `/__actors__/data` does. The node needs no port.
+    pub fn of(node: &Node) -> Self {
+        of(node)
+    }
+}
+
 pub(super) fn of(node: &Node) -> NodeView {
     let mut mailboxes = node.mailboxes();
     let actor_count = mailboxes.len();
@@ -27,12 +34,15 @@ pub(super) fn of(node: &Node) -> NodeView {
     mailboxes.truncate(MAX_ACTORS);
     let mut flows = Vec::new();
     for mailbox in &mailboxes {
-        let senders = mailbox.activity(|activity| activity.senders.clone());
-        flows.extend(senders.0.iter().map(|flow| FlowView {
-            from: other(flow),
-            to: own(mailbox.pid.id.as_str()),
-            count: flow.count,
-        }));
+        mailbox.activity(|activity| {
+            let senders = activity.senders.0.iter().enumerate();
+            flows.extend(senders.map(|(position, flow)| FlowView {
+                from: other(flow),
+                to: own(mailbox.pid.id.as_str()),
+                count: flow.count,
+                names: names_from(activity, position),
+            }));
+        });
     }
     flows.extend(node.peers().flows().0.iter().map(|flow| FlowView {
         from: own(if flow.own.is_empty() {
@@ -42,6 +52,7 @@ pub(super) fn of(node: &Node) -> NodeView {
         }),
         to: other(flow),
         count: flow.count,
+        names: Vec::new(),
     }));
     let (peers, peer_count) = node.peers().worst(MAX_PEERS);
     NodeView {
@@ -54,6 +65,19 @@ pub(super) fn of(node: &Node) -> NodeView {
         peer_count,
         dropped: node.drops().list(None),
     }
+}
+
+/// Returns the names of the events from the sender at this position, the most frequent first.
+fn names_from(activity: &Activity, sender: usize) -> Vec<String> {
+    let handled = activity.handled.iter();
+    let mut handled: Vec<_> = handled
+        .filter(|(_, it)| it.senders & (1 << sender) != 0)
+        .collect();
+    handled.sort_by_key(|(_, it)| Reverse(it.count));
+    handled
+        .iter()
+        .map(|((_, name), _)| name.to_string())
+        .collect()
 }
 
 fn own(name: &str) -> Party {

@@ -10,10 +10,35 @@ use crate::actors::hooks::recorder::Notes;
 use crate::actors::node::Node;
 use crate::actors::records::waiting::Kind;
 use runtime_core::Pid;
+use serde::{Deserialize, Serialize};
 
 use super::collector;
-use super::event::{Arrival, HANDLED, TraceEvent};
+use super::event::{Arrival, HANDLED, TraceEvent, trace_id};
 use super::tracer::Tracer;
+
+/// Maximum number of events in a [`TracePart`].
+const MAX_PART_EVENTS: usize = 256;
+
+/// A position in a trace, with the events that a guest has recorded up to it. Any protocol can carry it.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct TracePart {
+    /// The position, in the form of the header `traceparent`.
+    traceparent: String,
+    events: Vec<TraceEvent>,
+}
+
+impl TracePart {
+    fn at(mark: Mark) -> Self {
+        Self {
+            traceparent: mark.to_string(),
+            events: Vec::new(),
+        }
+    }
+
+    fn mark(&self) -> Option<Mark> {
+        Mark::parse(&self.traceparent)
+    }
+}
 
 /// An actor's view of traces, from [`Context::trace`](crate::Context::trace).
 ///
@@ -24,6 +49,8 @@ use super::tracer::Tracer;
 ///   when that has [finished](Self::finish).
 /// - A *party* takes part without recording anything, like an HTTP client. The trace [leaves](Self::leave) for it
 ///   with a key, and is [resumed](Self::resume) when it responds. The time between is shown as the party's.
+/// - A *guest* is a party that records, but has no connection between nodes, like an executor. It
+///   [joins](Self::join) with an [invitation](Self::invite), and its [reply](Self::reply) brings its events along.
 ///
 /// While nothing is traced, no method takes a lock or calls its closure.
 pub struct Trace<'a> {
@@ -118,6 +145,56 @@ impl Trace<'_> {
             tracer.remember(key, self.continue_from(cause));
             self.notes.get_or_insert_default().party = Some(party);
         }
+    }
+
+    /// Returns the position at which the trace has [left](Self::leave) with this key, for a guest.
+    pub fn invite(&self, key: impl FnOnce() -> String) -> Option<TracePart> {
+        self.tracer.recall(key).map(|(_, mark)| TracePart::at(mark))
+    }
+
+    /// Moves the present event into the trace of an invitation. This node records it until [`quit`](Self::quit).
+    pub fn join(&mut self, invitation: &TracePart) {
+        if let Some(cause) = invitation.mark() {
+            self.tracer.join(cause, self.node.address());
+            self.continue_from(cause);
+        }
+    }
+
+    /// Records the message `name` from a guest to the party that has invited it. Returns `None` outside of a trace.
+    pub fn reply(&self, party: &'static str, name: &str) -> Option<TracePart> {
+        self.depart(party, name).map(TracePart::at)
+    }
+
+    /// Moves the events that were recorded since the previous reply into this one. An event is recorded when its handler
+    /// has ended, so call this in a later one. Returns `None` if there are more than 256.
+    pub fn complete(&self, reply: TracePart) -> Option<TracePart> {
+        let events = self.tracer.take_events(reply.mark()?.trace);
+        (events.len() <= MAX_PART_EVENTS).then_some(TracePart { events, ..reply })
+    }
+
+    /// Stops recording the trace of an invitation.
+    pub fn quit(&self, invitation: &TracePart) {
+        if let Some(mark) = invitation.mark() {
+            self.tracer.quit(mark.trace);
+        }
+    }
+
+    /// Like [`resume`](Self::resume), after a guest's reply. Its events count as those of this node. Returns false, and
+    /// does nothing, unless the reply belongs to the trace of the key.
+    pub fn resume_after(&mut self, reply: TracePart, key: impl FnOnce() -> String) -> bool {
+        let (node, tracer) = (self.node, self.tracer);
+        let (Some(cause), Some((key, left))) = (reply.mark(), tracer.recall(key)) else {
+            return false;
+        };
+        if cause.trace != left.trace || reply.events.len() > MAX_PART_EVENTS {
+            return false;
+        }
+        for mut event in reply.events {
+            (event.trace, event.node) = (trace_id(cause.trace), node.address());
+            collector::record(node, tracer, cause.trace, event);
+        }
+        tracer.remember(key, self.continue_from(cause));
+        true
     }
 
     /// Adds a word to the name of the present event, such as the state that a message reports.

@@ -221,6 +221,34 @@ impl Tracer {
         lock(&self.state).followed.get(&trace)?.subject.clone()
     }
 
+    /// Follows the trace of another node, from this position on.
+    pub(crate) fn join(&self, cause: Mark, own: SocketAddr) {
+        lock(&self.state).follow(cause.trace, None);
+        self.seed_for(cause.trace, own);
+    }
+
+    /// Makes the ids of events differ from those of the trace's other nodes.
+    fn seed_for(&self, trace: u128, own: SocketAddr) {
+        let hasher = BuildHasherDefault::<DefaultHasher>::default();
+        self.seed
+            .store(hasher.hash_one((trace, own)), Ordering::Relaxed);
+    }
+
+    /// Removes the events of a trace, and returns them.
+    pub(crate) fn take_events(&self, trace: u128) -> Vec<TraceEvent> {
+        let (id, mut state) = (trace_id(trace), lock(&self.state));
+        let events = std::mem::take(&mut state.events).into_iter();
+        let (taken, kept): (Vec<_>, Vec<_>) = events.partition(|it| it.trace == id);
+        state.events = kept.into();
+        taken
+    }
+
+    /// Stops following a trace, and forgets its events.
+    pub(crate) fn quit(&self, trace: u128) {
+        lock(&self.state).followed.shift_remove(&trace);
+        self.take_events(trace);
+    }
+
     /// Notes the mark at which the trace of a key goes on.
     pub(crate) fn remember(&self, key: String, mark: Mark) {
         let mut state = lock(&self.state);
@@ -322,10 +350,7 @@ impl Sampler for Tracer {
             let is_from_upstream = from.is_some_and(|from| Some(from.address) == state.upstream);
             if is_from_upstream && !state.followed.contains_key(&cause.trace) {
                 state.follow(cause.trace, None);
-                // Ids of events must differ from those of the other nodes.
-                let hasher = BuildHasherDefault::<DefaultHasher>::default();
-                let seed = hasher.hash_one((cause.trace, to.address));
-                self.seed.store(seed, Ordering::Relaxed);
+                self.seed_for(cause.trace, to.address);
             }
             if state.is_live(cause.trace) {
                 return Some(cause);

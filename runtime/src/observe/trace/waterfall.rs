@@ -322,7 +322,8 @@ fn spans(timed: &Timed<'_>, parent: Option<&Timed<'_>>, zero: i64) -> Vec<Span> 
             Arrival::Timer => (own, Phase::Timer, format!("timer {name}")),
             Arrival::Result => (own, Phase::Call, name.to_owned()),
             // The clocks can't tell a slow network from a receiver that has stalled.
-            Arrival::Direct if parent.event.node != event.node => {
+            // A node records the events of its guests as its own.
+            Arrival::Direct if parent.event.node != event.node || parent.event.outcome == SENT => {
                 (own, Phase::Network, format!("{name} unread or on its way"))
             }
             Arrival::Direct => (actor(parent.event), Phase::Handler, "flush".to_owned()),
