@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use actors::executor_driver::notes::Note;
 use agent_core::checkpoint::Changes;
 use agent_core::nested::ContainerCall;
 use agent_core::{Agent as Core, Answer, CallId, Effect, Input, Snapshot};
@@ -23,6 +24,7 @@ use tracing::error;
 use crate::api::About;
 use crate::daemon::Ended;
 use crate::effects::Streams;
+use crate::inspection::Inspections;
 use crate::launch_trace::LaunchTrace;
 use crate::leader;
 use crate::login::Login;
@@ -84,6 +86,7 @@ pub(crate) struct Agent {
     pub(crate) calls: Calls<Waiting>,
     pub(crate) container_calls: Calls<DecisionSender>,
     pub(crate) streams: Streams,
+    pub(crate) inspections: Inspections,
     pub(crate) timers: BTreeMap<agent_core::Timer, runtime::Timer>,
     pub(crate) login: Login,
     pub(crate) about: About,
@@ -101,6 +104,8 @@ pub(crate) struct Waiting {
     pub(crate) responder: Responder,
     /// Media type of the events, if the response is a stream.
     pub(crate) media: Media,
+    /// The note that came with the call. Only [`Note::Hello`] is kept until the response.
+    pub(crate) note: Option<Note>,
 }
 
 impl Agent {
@@ -127,6 +132,7 @@ impl Agent {
             calls: Calls::default(),
             container_calls: Calls::default(),
             streams: Streams::default(),
+            inspections: Inspections::default(),
             timers: BTreeMap::new(),
             login,
             about,
@@ -148,13 +154,18 @@ impl Agent {
     /// Handles an executor's HTTP call.
     pub(crate) fn executor_call(
         &mut self,
-        waiting: Waiting,
+        mut waiting: Waiting,
         call: Box<v1::executor::Call>,
         context: &mut Context<'_, Self>,
     ) {
         if let Some(update) = &call.update {
             let state = update.status.state();
             self.inspect_container(&call.framework_id, &call.executor_id, state, context);
+        }
+        match waiting.note.take_if(|it| !matches!(it, Note::Hello)) {
+            Some(Note::View(view)) => self.executor_inspected(&call, &view, context),
+            Some(Note::Trace(reply)) => self.launch_trace.reply(reply),
+            _ => {}
         }
         let call_id = CallId(self.calls.add(waiting));
         let (is_update, before) = (call.update.is_some(), self.batch.effects().len());
@@ -309,6 +320,10 @@ impl Actor for Agent {
                 },
             )
             .on_local(
+                "Asks an executor for its actors.",
+                |agent, _, request, context| agent.inspect_executor(request, context),
+            )
+            .on_local(
                 "A call for a nested container.",
                 |agent, _, NestedCall(call, decided), context| {
                     agent.container_call(call, decided, context)
@@ -346,6 +361,7 @@ impl Actor for Agent {
             &self.ports,
             context,
         );
+        self.inspections.publish_metrics(context.metrics());
         self.input(Input::Start, context);
         self.detect(None, context);
     }

@@ -1,5 +1,6 @@
 //! Execution of the core's effects.
 
+use actors::executor_driver::notes::Note;
 use agent_core::{Answer, CallId, Effect, Input, Load};
 use files::sandboxes::SandboxOwner;
 use messages::v1::executor::Event;
@@ -16,7 +17,7 @@ pub(crate) type Streams = daemon::v1_api::Streams<StreamNumber>;
 
 /// The id of a stream, which is that of the call that opened it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct StreamNumber(CallId);
+pub(crate) struct StreamNumber(pub(crate) CallId);
 
 impl std::fmt::Display for StreamNumber {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -33,8 +34,13 @@ impl Agent {
             Effect::Master { to, message } => self.send_to_master(to, *message, context),
             Effect::Driver { to, message } => context.send_any(&to, *message),
             Effect::Answer { call_id, answer } => self.answer(call_id, answer, context),
-            Effect::SendEvent { stream, event } => self.send_event(stream, &event, context),
-            Effect::CloseStream(stream) => self.streams.close(StreamNumber(stream)),
+            Effect::SendEvent { stream, mut event } => {
+                if self.inspections.takes_notes(stream) {
+                    launch_trace::invite(&mut event, &context.trace());
+                }
+                self.send_event(stream, &event, context);
+            }
+            Effect::CloseStream(stream) => self.close_stream(stream, context),
             Effect::SetTimer { timer, after } => {
                 self.cancel_timer(&timer, context);
                 let name = timer.clone();
@@ -190,7 +196,12 @@ impl Agent {
 
     /// Responds to a call, unless that was done.
     pub(crate) fn answer(&mut self, call: CallId, answer: Answer, context: &mut Context<'_, Self>) {
-        let Some(Waiting { responder, media }) = self.calls.take(call.0) else {
+        let Some(Waiting {
+            responder,
+            media,
+            note,
+        }) = self.calls.take(call.0)
+        else {
             return;
         };
         let response = match answer {
@@ -201,9 +212,12 @@ impl Agent {
                     headers,
                 };
                 let writer = context.stream(responder, head, move |agent, context| {
-                    agent.streams.close(StreamNumber(call));
+                    agent.close_stream(call, context);
                     agent.input(Input::StreamClosed(call), context);
                 });
+                if matches!(note, Some(Note::Hello)) {
+                    self.inspections.open(call);
+                }
                 return self.streams.open(StreamNumber(call), writer, media);
             }
             Answer::Accepted => Response::empty(202),
@@ -215,9 +229,20 @@ impl Agent {
         responder.answer(response);
     }
 
-    fn send_event(&mut self, stream: CallId, event: &Event, context: &mut Context<'_, Self>) {
+    fn close_stream(&mut self, stream: CallId, context: &mut Context<'_, Self>) {
+        self.streams.close(StreamNumber(stream));
+        self.inspections.close(stream, context);
+    }
+
+    pub(crate) fn send_event(
+        &mut self,
+        stream: CallId,
+        event: &Event,
+        context: &mut Context<'_, Self>,
+    ) {
         context.count_sent(launch_trace::EXECUTORS);
         if !self.streams.send(StreamNumber(stream), event) {
+            self.close_stream(stream, context);
             self.input(Input::StreamClosed(stream), context);
         }
     }

@@ -1,17 +1,20 @@
 //! Leads the master's trace of a launch through the containerizer and the executor.
 //!
-//! Neither records anything. The trace leaves when an executor is started or gets a task, and is resumed by its
-//! subscription or its update.
+//! The trace leaves when an executor is started or gets a task, and is resumed by its subscription or its update. An
+//! executor that understands notes records its own events from the launch on, and sends them with its updates.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use actors::executor_driver::notes::Note;
 use agent_core::{Effect, Input};
 use containerizer::Containerizer;
 use messages::protocol::{AgentToExecutor, ExecutorToAgent};
+use messages::v1::executor::Event;
 use messages::v1::{TaskId, TaskStatus};
 use model::ids::ContainerId;
 use runtime::Trace;
+use runtime::inspect::TracePart;
 
 /// The sender of calls and the receiver of events in the picture of messages.
 pub(crate) const EXECUTORS: &str = "executors";
@@ -25,6 +28,8 @@ pub(crate) struct LaunchTrace {
     containerizer: Arc<dyn Containerizer>,
     /// The traced launches that have no result yet, with the key of their executor.
     launching: BTreeMap<ContainerId, String>,
+    /// The executor's events that came with the next input.
+    reply: Option<TracePart>,
 }
 
 impl LaunchTrace {
@@ -32,11 +37,18 @@ impl LaunchTrace {
         Self {
             containerizer,
             launching: BTreeMap::new(),
+            reply: None,
         }
+    }
+
+    /// Keeps an executor's events for the next input, which is the call that has brought them.
+    pub(crate) fn reply(&mut self, reply: TracePart) {
+        self.reply = Some(reply);
     }
 
     /// Notes an input before the core gets it.
     pub(crate) fn input(&mut self, input: &Input, trace: &mut Trace<'_>) {
+        let reply = self.reply.take();
         match input {
             Input::MasterDetected(master) => trace.report_to(master.pid.address),
             Input::ContainerLaunched { container_id, .. }
@@ -53,14 +65,16 @@ impl LaunchTrace {
             }
             Input::ExecutorCall { call, .. } => {
                 if let Some(call) = &call.update {
-                    update(&call.status, trace);
+                    update(&call.status, reply, trace);
                 }
             }
             Input::Driver { message, .. } => match &**message {
                 ExecutorToAgent::Register(message) => {
                     self.subscription(&message.executor_id.value, trace);
                 }
-                ExecutorToAgent::StatusUpdate(message) => update(&message.update.status, trace),
+                ExecutorToAgent::StatusUpdate(message) => {
+                    update(&message.update.status, None, trace)
+                }
                 _ => {}
             },
             _ => {}
@@ -108,8 +122,24 @@ impl LaunchTrace {
     }
 }
 
-fn update(status: &TaskStatus, trace: &mut Trace<'_>) {
-    trace.resume(EXECUTOR, || task_key(&status.task_id));
+/// Asks the executor to record its part of a traced launch.
+pub(crate) fn invite(event: &mut Event, trace: &Trace<'_>) {
+    let single = event.launch.iter().map(|it| &it.task);
+    let grouped = event
+        .launch_group
+        .iter()
+        .flat_map(|it| &it.task_group.tasks);
+    let task = single.chain(grouped).next().filter(|_| trace.is_active());
+    if let Some(invitation) = task.and_then(|it| trace.invite(|| task_key(&it.task_id))) {
+        Note::Trace(invitation).add_to_event(event);
+    }
+}
+
+fn update(status: &TaskStatus, reply: Option<TracePart>, trace: &mut Trace<'_>) {
+    let key = || task_key(&status.task_id);
+    if !reply.is_some_and(|reply| trace.resume_after(reply, key)) {
+        trace.resume(EXECUTOR, key);
+    }
     trace.detail(status.state().as_str_name());
 }
 

@@ -17,6 +17,7 @@ mod executor_tokens;
 mod flags;
 mod group_networks;
 mod image_requests;
+mod inspection;
 mod launch_trace;
 mod leader;
 mod login;

@@ -102,7 +102,7 @@ enum Command {
     Inspect(inspect::Inspect),
     /// Explains why a service, job, task or framework fails or waits.
     Why(why::Why),
-    /// Shows the actors of a daemon or framework with their mailboxes, work and messages.
+    /// Shows the actors of a daemon, framework or task, with their work and messages.
     Actors(introspection::Actors),
     /// Follows the launch of a task, and shows where the time went.
     Trace(introspection::Trace),

@@ -13,7 +13,9 @@ use runtime::{Actor, Context, Declaration};
 use tokio::sync::oneshot;
 use tracing::{info, warn};
 
+use crate::check::{CheckKind, Probe};
 use crate::core::{Effect, Input, Properties, Timer};
+use crate::exit::Exit;
 use crate::group::{Group, GroupEffect, GroupInput};
 use crate::machine::{Machine, Running};
 
@@ -110,31 +112,29 @@ impl<M: Machine> TaskExecutor<M> {
                 }
                 let starting = machine.start(&task);
                 self.machines.insert(id.value.clone(), machine);
-                context.run(starting, |executor: &mut Self, result, context| {
-                    executor.started(id, result, context);
-                });
+                context.run_as(
+                    "start task",
+                    starting,
+                    |executor: &mut Self, result, context| {
+                        executor.started(id, result, context);
+                    },
+                );
             }
             Effect::Signal(signal) => {
                 if let Some(machine) = machine {
                     machine.signal(signal);
                 }
             }
-            Effect::Probe(kind, probe) => {
-                let Some(machine) = machine else { return };
-                let probing = machine.probe(&probe);
-                context.run(probing, move |executor: &mut Self, result, context| {
-                    let input = Input::Probed(kind, result);
-                    executor.handle(GroupInput::Task(id, input), context);
-                });
-            }
+            Effect::Probe(kind, probe) => self.probe(id, kind, &probe, context),
             Effect::SetTimer { timer, after } => {
                 let key = (id.value.clone(), timer);
                 self.cancel_timer(&key, context);
                 let name = key.clone();
-                let set = context.after(after, move |executor: &mut Self, context| {
-                    executor.timers.remove(&name);
-                    executor.handle(GroupInput::Task(id, Input::Timer(timer)), context);
-                });
+                let set =
+                    context.after_as(timer.name(), after, move |executor: &mut Self, context| {
+                        executor.timers.remove(&name);
+                        executor.handle(GroupInput::Task(id, Input::Timer(timer)), context);
+                    });
                 self.timers.insert(key, set);
             }
             Effect::CancelTimer(timer) => self.cancel_timer(&(id.value, timer), context),
@@ -143,10 +143,14 @@ impl<M: Machine> TaskExecutor<M> {
                 self.cancel_timer(&(id.value.clone(), Timer::Acknowledgement), context);
                 if let Some(mut machine) = self.machines.remove(&id.value) {
                     self.cleaning += 1;
-                    context.run(machine.clean_up(), |executor: &mut Self, (), _| {
-                        executor.cleaning -= 1;
-                        executor.leave_if_over();
-                    });
+                    context.run_as(
+                        "clean up",
+                        machine.clean_up(),
+                        |executor: &mut Self, (), _| {
+                            executor.cleaning -= 1;
+                            executor.leave_if_over();
+                        },
+                    );
                 }
             }
         }
@@ -166,22 +170,48 @@ impl<M: Machine> TaskExecutor<M> {
     ) {
         let input = match result {
             Ok(Running { started, exit }) => {
-                let id = id.clone();
-                context.run(exit, |executor: &mut Self, exit, context| {
-                    if executor
-                        .machines
-                        .get(&id.value)
-                        .is_some_and(M::is_undisturbed)
-                    {
-                        executor.handle(GroupInput::Task(id.clone(), Input::Undisturbed), context);
-                    }
-                    executor.handle(GroupInput::Task(id, Input::Exited(exit)), context);
-                });
+                Self::task_exit(id.clone(), exit, context);
                 Input::Started(Box::new(started))
             }
             Err(reason) => Input::NotStarted(reason),
         };
         self.handle(GroupInput::Task(id, input), context);
+    }
+
+    /// Waits for the end of a task. Introspection names the wait after this function.
+    fn task_exit(
+        id: TaskId,
+        exit: impl Future<Output = Result<Exit, String>> + 'static,
+        context: &mut Context<'_, Self>,
+    ) {
+        context.run(exit, |executor: &mut Self, exit, context| {
+            if executor
+                .machines
+                .get(&id.value)
+                .is_some_and(M::is_undisturbed)
+            {
+                executor.handle(GroupInput::Task(id.clone(), Input::Undisturbed), context);
+            }
+            executor.handle(GroupInput::Task(id, Input::Exited(exit)), context);
+        });
+    }
+
+    fn probe(
+        &mut self,
+        id: TaskId,
+        kind: CheckKind,
+        probe: &Probe,
+        context: &mut Context<'_, Self>,
+    ) {
+        let Some(machine) = self.machines.get_mut(&id.value) else {
+            return;
+        };
+        context.run(
+            machine.probe(probe),
+            move |executor: &mut Self, result, context| {
+                executor.handle(GroupInput::Task(id, Input::Probed(kind, result)), context);
+            },
+        );
     }
 
     fn leave_if_over(&mut self) {
@@ -199,7 +229,9 @@ impl<M: Machine> TaskExecutor<M> {
 impl<M: Machine> Actor for TaskExecutor<M> {
     const KIND: &'static str = "task-executor";
 
-    fn declare(_declaration: &mut Declaration<Self>) {}
+    fn declare(declaration: &mut Declaration<Self>) {
+        ExecutorDriver::declare(declaration);
+    }
 
     fn initialize(&mut self, context: &mut Context<'_, Self>) {
         self.driver.start(context);

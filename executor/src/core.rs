@@ -86,6 +86,21 @@ pub enum Timer {
     Running,
 }
 
+impl Timer {
+    /// Returns the name that introspection shows.
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Grace => "end of the grace period",
+            Self::CompletionTime => "maximum completion time",
+            Self::Acknowledgement => "last acknowledgement",
+            Self::Shutdown => "end of the shutdown",
+            Self::Probe(CheckKind::Check) => "next check",
+            Self::Probe(CheckKind::Health) => "next health check",
+            Self::Running => "report as running",
+        }
+    }
+}
+
 /// An action that the executor requests.
 #[derive(Debug, PartialEq)]
 pub enum Effect {

@@ -47,6 +47,7 @@ pub fn asset(name: &str) -> Option<(&'static str, &'static [u8])> {
         "style.css" => (STYLE, include_bytes!("../assets/style.css")),
         "actions.js" => (SCRIPT, include_bytes!("../assets/actions.js")),
         "ansi.js" => (SCRIPT, include_bytes!("../assets/ansi.js")),
+        "executor.js" => (SCRIPT, include_bytes!("../assets/executor.js")),
         "explain.js" => (SCRIPT, include_bytes!("../assets/explain.js")),
         "live.js" => (SCRIPT, include_bytes!("../assets/live.js")),
         "log.js" => (SCRIPT, include_bytes!("../assets/log.js")),

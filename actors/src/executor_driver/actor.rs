@@ -7,13 +7,17 @@ use messages::v1::executor::{Call, Event, event};
 use messages::v1::{
     KillPolicy, TaskGroupInfo, TaskId, TaskInfo, TaskState, TaskStatus, task_status::Source,
 };
-use runtime::{Actor, Context, EncodeError, Handle, Message};
+use runtime::inspect::NodeView;
+use runtime::{Actor, Causes, Context, Declaration, EncodeError, Handle, Message};
 use tracing::{debug, warn};
 
 use super::callbacks::Callbacks;
 use super::core::{Core, Effect, Input, MAX_UPDATES, Notification, ShutdownReason, TooManyUpdates};
 use super::environment::ExecutorEnvironment;
+use super::events::{self, Delivery};
+use super::launch_trace::LaunchTrace;
 use super::libprocess::Client;
+use super::notes::{ExecutorView, Note};
 use super::transport::{AgentSession, Transport};
 use crate::payload::Payload;
 use client::http_client::{Answer, SessionEnd, SessionEvent};
@@ -81,6 +85,8 @@ pub struct ExecutorDriver {
     calls: u64,
     /// Whether the actor's end waits for the acknowledgement of its updates.
     delivers_last_updates: bool,
+    /// Set from a traced launch until its tasks run.
+    traced: Option<Box<LaunchTrace>>,
 }
 
 impl ExecutorDriver {
@@ -100,7 +106,14 @@ impl ExecutorDriver {
             session: None,
             calls: 0,
             delivers_last_updates: false,
+            traced: None,
         }
+    }
+
+    /// Declares the agent's events as the actor's messages, such as `mesos.executor.Launch`. Call it in the actor's
+    /// `declare`, and the task's page lists them. The events arrive without it, too.
+    pub fn declare<A: ExecutorActor>(declaration: &mut Declaration<A>) {
+        events::declare(declaration);
     }
 
     /// Returns whether the agent connects to the executor's node.
@@ -199,10 +212,13 @@ impl ExecutorDriver {
         for effect in effects {
             match effect {
                 Effect::Subscribe { session, call } => self.subscribe(session, *call, context),
-                Effect::Send(call) => self.send_call(*call),
-                Effect::Disconnect => self.session = None,
+                Effect::Send(call) => self.send_or_hold(*call, context),
+                Effect::Disconnect => {
+                    self.session = None;
+                    self.end_trace(context);
+                }
                 Effect::SetTimer { timer, after } => {
-                    context.after(after, move |actor: &mut A, context| {
+                    context.after_as(timer.name(), after, move |actor: &mut A, context| {
                         handle(actor, Input::Timer(timer), context);
                     });
                 }
@@ -247,6 +263,58 @@ impl ExecutorDriver {
         }
     }
 
+    /// Sends a call. During a traced launch, that waits until the present event has been recorded.
+    fn send_or_hold<A: ExecutorActor>(&mut self, call: Call, context: &mut Context<'_, A>) {
+        let Some(traced) = &mut self.traced else {
+            return self.send_call(call);
+        };
+        if traced.hold(call, &context.trace()) {
+            let handle = context.handle();
+            Causes::untraced(|| {
+                handle.call_as("send traced calls", |actor, context| {
+                    actor.driver().send_held(context)
+                });
+            });
+        }
+    }
+
+    fn send_held<A: ExecutorActor>(&mut self, context: &mut Context<'_, A>) {
+        let Some(traced) = self.traced.take() else {
+            return;
+        };
+        let (calls, traced) = traced.release(&context.trace());
+        self.traced = traced.map(Box::new);
+        for call in calls {
+            self.send_call(call);
+        }
+    }
+
+    /// Sends the held calls, if there is a session, and stops recording.
+    fn end_trace<A: ExecutorActor>(&mut self, context: &mut Context<'_, A>) {
+        self.send_held(context);
+        if let Some(traced) = self.traced.take() {
+            traced.quit(&context.trace());
+        }
+    }
+
+    /// Describes the actors of this node to the agent.
+    fn send_view<A: ExecutorActor>(&mut self, context: &Context<'_, A>) {
+        let mut node = NodeView::of(context.node());
+        // The question itself would always be shown as the present event.
+        for actor in &mut node.actors {
+            actor
+                .handling
+                .take_if(|_| actor.id == context.me().id.as_str());
+        }
+        let declared = context.mailbox().declared.messages.iter();
+        let messages = declared
+            .map(|&(name, help)| (name.to_owned(), help.to_owned()))
+            .collect();
+        let mut call = self.core.heartbeat();
+        Note::View(Box::new(ExecutorView { node, messages })).add_to_call(&mut call);
+        self.send_call(call);
+    }
+
     fn send_call(&mut self, call: Call) {
         let Some(session) = &self.session else { return };
         let kind = call.r#type().as_str_name();
@@ -271,6 +339,30 @@ fn handle<A: ExecutorActor>(actor: &mut A, input: Input, context: &mut Context<'
             Notification::Shutdown(reason) => actor.shutdown(reason, context),
         }
     }
+}
+
+/// Handles an event of an HTTP session, after its note.
+pub(super) fn receive<A: ExecutorActor>(
+    actor: &mut A,
+    delivery: Delivery,
+    context: &mut Context<'_, A>,
+) {
+    let Delivery {
+        session,
+        event,
+        note,
+    } = delivery;
+    let driver = actor.driver();
+    match note.filter(|_| driver.core.is_current(session)) {
+        Some(Note::Inspect) => driver.send_view(context),
+        Some(Note::Trace(invitation)) => {
+            driver.end_trace(context);
+            let traced = LaunchTrace::join(invitation, &event, &mut context.trace());
+            driver.traced = Some(Box::new(traced));
+        }
+        Some(Note::Hello | Note::View(_)) | None => {}
+    }
+    handle(actor, Input::Event { session, event }, context);
 }
 
 fn session_ended<A: ExecutorActor>(

@@ -95,6 +95,17 @@ pub(super) enum Timer {
     Recovery(u64),
 }
 
+impl Timer {
+    /// Returns the name that introspection shows.
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Self::Retry => "next subscription",
+            Self::Heartbeat => "next heartbeat",
+            Self::Recovery(_) => "recovery timeout",
+        }
+    }
+}
+
 /// An action that the driver requests.
 #[derive(Debug, PartialEq)]
 pub(super) enum Effect {
@@ -249,7 +260,7 @@ impl Core {
             }
             Input::Timer(Timer::Retry) => self.subscribe(turn),
             Input::Timer(Timer::Heartbeat) => {
-                self.send(turn, self.call(call::Type::Heartbeat));
+                self.send(turn, self.heartbeat());
                 turn.set_timer(Timer::Heartbeat, HEARTBEAT_INTERVAL);
             }
             Input::Timer(Timer::Recovery(loss)) if loss == self.losses => {
@@ -263,7 +274,8 @@ impl Core {
         }
     }
 
-    fn is_current(&self, session: u64) -> bool {
+    /// Returns whether the session with this number is the present one.
+    pub(super) fn is_current(&self, session: u64) -> bool {
         matches!(
             self.subscription,
             Subscription::Pending(current) | Subscription::Up(current) if current == session
@@ -277,6 +289,10 @@ impl Core {
             r#type: Some(of.into()),
             ..Call::default()
         }
+    }
+
+    pub(super) fn heartbeat(&self) -> Call {
+        self.call(call::Type::Heartbeat)
     }
 
     fn update_call(&self, status: TaskStatus) -> Call {

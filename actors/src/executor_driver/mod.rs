@@ -8,7 +8,11 @@ mod actor;
 mod callbacks;
 mod core;
 mod environment;
+mod events;
+mod launch_trace;
 mod libprocess;
+#[doc(hidden)]
+pub mod notes;
 mod run;
 mod transport;
 

@@ -3,13 +3,18 @@
 //! A session is closed when it is dropped.
 
 use messages::v1::executor::Call;
-use runtime::{Actor, Context, EncodeError, Handle};
+use runtime::{Context, EncodeError, Handle};
 use thiserror::Error;
 
+use super::actor::ExecutorActor;
 use super::callbacks::Callbacks;
 use super::environment::ExecutorEnvironment;
+use super::events::{AGENT, Inbox};
 use super::libprocess::{self, Client};
-use client::http_client::{ContentType, Session, SessionConfig, TooManyCalls};
+use super::notes::Note;
+use client::http_client::{
+    Answer, ContentType, Session, SessionConfig, SessionEvent, TooManyCalls,
+};
 
 /// The protocol between agent and executor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,9 +52,9 @@ pub(super) enum AgentSession {
 
 impl AgentSession {
     /// Subscribes. Spawns the libprocess actor into `client` when it is first needed.
-    pub(super) fn open<A: Actor>(
+    pub(super) fn open<A: ExecutorActor>(
         id: u64,
-        call: Call,
+        mut call: Call,
         transport: Transport,
         environment: &ExecutorEnvironment,
         client: &mut Option<Handle<Client>>,
@@ -68,9 +73,32 @@ impl AgentSession {
                     // The agent may have been restarted with encryption.
                     encrypts_on_request: true,
                 };
+                Note::Hello.add_to_call(&mut call);
                 let body = content_type.encode(&call)?;
                 let Callbacks { on_event, on_end } = callbacks;
-                let session = Session::open(id, config, body, context, on_event, on_end);
+                let inbox = Inbox::of(context);
+                let tell = move |report| match report {
+                    SessionEvent::Opened | SessionEvent::Answered(Answer { status: 202, .. }) => {}
+                    SessionEvent::Events(events) => {
+                        events.into_iter().for_each(|event| inbox.post(id, event));
+                    }
+                    refusal @ SessionEvent::Answered(_) => {
+                        inbox
+                            .handle
+                            .call_from(AGENT, "refusal", move |actor, context| {
+                                on_event(actor, id, refusal, context);
+                            });
+                    }
+                };
+                let session = Session::subscribe(
+                    context.node().clone(),
+                    id,
+                    config,
+                    body,
+                    context,
+                    tell,
+                    on_end,
+                );
                 Ok(Self::Http(session, content_type))
             }
             Transport::Libprocess => {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use actors::executor_driver::notes::Note;
 use agent_core::Snapshot;
 use daemon::v1_api::{Media, accepted, read_body};
 use messages::v1::executor::{Call, call};
@@ -32,9 +33,17 @@ pub(crate) fn publish(published: &SharedSnapshot, about: &About, context: &Conte
             Ok((call, media))
         });
         match read {
-            Ok((call, media)) => {
+            Ok((mut call, media)) => {
+                let note = Note::take_from_call(&mut call);
                 let name = call.r#type().as_str_name();
-                let call = ExecutorCall(Waiting { responder, media }, Box::new(call));
+                let call = ExecutorCall(
+                    Waiting {
+                        responder,
+                        media,
+                        note,
+                    },
+                    Box::new(call),
+                );
                 agent.send_from(EXECUTORS, name, call);
             }
             Err(response) => responder.answer(response),

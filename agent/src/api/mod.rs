@@ -4,6 +4,7 @@
 mod authorization;
 mod containers;
 mod executor;
+mod executor_actors;
 mod images;
 mod logs;
 mod nested;
@@ -53,6 +54,7 @@ pub(crate) fn publish(
     let containerizer = &ports.containerizer;
     let gauge = containers::Gauge::new(published, containerizer, &about.authorization);
     executor::publish(published, about, context);
+    executor_actors::publish(published, about, context);
     reads::publish(published, about, context);
     containers::publish(&gauge, context);
     volumes::publish(&about.authorization, context);

@@ -50,6 +50,11 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "Executors that have ended.",
     ),
     Description::counter(
+        "slave/executor_inspections_unanswered",
+        "agent_executor_inspections_unanswered_total",
+        "Questions to executors that timed out, and requests that were refused since too many waited.",
+    ),
+    Description::counter(
         "slave/executors_preempted",
         "agent_executors_preempted_total",
         "Executors that were ended to take back revocable resources.",

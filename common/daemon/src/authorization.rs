@@ -166,7 +166,7 @@ impl Authorization {
         let older: &[&str] = match path {
             "/metrics" => &["/metrics/snapshot"],
             "" if endpoint == "/slave(1)" => &["/slave(1)/state", "/state"],
-            _ if path.starts_with("/__actors__") => {
+            _ if path.starts_with("/__actors__") || path == "/executor-actors" => {
                 &["/__actors__", "/__processes__", "/__trace__"]
             }
             _ => &[],

@@ -5,6 +5,7 @@ mod agent_files;
 mod agent_name;
 mod body;
 pub(crate) mod election;
+mod executor_actors;
 pub(crate) mod explain;
 mod operator;
 pub(crate) mod pages;
@@ -74,6 +75,7 @@ pub(crate) fn publish(published: &SharedSnapshot, about: &About, context: &Conte
     writes::publish(published, context);
     agent_files::publish(published, about, context);
     election::publish(published, about, context);
+    executor_actors::publish(published, about, context);
     shell::publish(published, about, context);
     let usage = Usage::start(published, context.node());
     usage::publish(published, about, &usage, context);

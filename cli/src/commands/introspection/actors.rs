@@ -1,4 +1,4 @@
-//! `mesos actors`: the actors of a daemon or framework, and their messages.
+//! `mesos actors`: the actors of a daemon, framework or executor, and their messages.
 
 use std::error::Error;
 use std::fmt::Write as _;
@@ -6,13 +6,17 @@ use std::time::Duration;
 
 use clap::Args;
 use client::cluster::Cluster;
-use http::Method;
-use runtime::inspect::{ActorView, EventView, NodeView, Party, PeerView, WaitKind, WaitView};
+use runtime::inspect::{
+    ActorView, EventView, FlowView, NodeView, Party, PeerView, WaitKind, WaitView,
+};
 
 use super::node_client::NodeClient;
+use super::subject::Subject;
 use super::{framework, time};
 use crate::commands::watch;
+use crate::find::TaskArguments;
 use crate::output::{print, print_text};
+use crate::scheduler::by_name::one_task;
 use crate::table::{Narrowing, table};
 
 /// Time without an answer from which a peer counts as silent.
@@ -23,16 +27,22 @@ const MAX_SILENT_PEERS: usize = 5;
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum number of rows in each table but that of the actors.
 pub(super) const MAX_ROWS: usize = 10;
+/// Maximum number of messages that a flow names.
+const MAX_NAMES: usize = 5;
 /// Keeps a row on one line of a narrow terminal, and the rates in view.
 const NARROWING: Narrowing<'static> = Narrowing {
     hide_first: &["MEAN WAIT", "SLOWEST"],
-    cut: &["EVENT", "FROM", "TO", "DROPPED MESSAGE"],
+    cut: &["EVENT", "FROM", "TO", "NAMES", "DROPPED MESSAGE"],
 };
 
 #[derive(Debug, Args)]
 pub(crate) struct Actors {
-    /// A daemon's HOST:PORT, an agent's host name or ID, or the name or ID of a framework with workers. By default the leading master.
+    /// A daemon's HOST:PORT, an agent's host name or ID, a framework with workers, or a task, whose executor is shown. By default the leading master.
+    #[arg(value_name = "NAME")]
     address: Option<String>,
+    /// Show the executor of this framework's task: the framework's name, or the start or end of its ID.
+    #[arg(long, requires = "address")]
+    framework: Option<String>,
     /// Show all events of this actor, and all that it waits for.
     #[arg(long, value_name = "NAME")]
     actor: Option<String>,
@@ -46,32 +56,35 @@ pub(crate) struct Actors {
 
 impl Actors {
     pub(crate) async fn run(self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
-        let (node, framework) = match &self.address {
-            None => (NodeClient::leader(cluster).await?, None),
-            Some(address) if address.contains(':') => (NodeClient::at(address, cluster), None),
-            Some(name) => match NodeClient::agent(name, cluster).await {
-                Ok(agent) => (agent, None),
-                Err(no_agent) => {
-                    let (node, id) = framework::find(name, cluster).await?.ok_or(no_agent)?;
-                    (node, Some(id))
-                }
-            },
+        let subject = match (self.address, self.framework) {
+            (None, _) => Subject::Daemon(NodeClient::leader(cluster).await?),
+            (Some(name), None) => Subject::find(&name, cluster).await?,
+            (Some(task), Some(framework)) => {
+                Subject::executor(one_task(cluster, &TaskArguments::new(task, framework)).await?)?
+            }
         };
         if self.json {
-            print(&node.request(Method::GET, "data").await?)?;
-            return print(b"\n");
+            let totals: serde_json::Value = subject.sample(cluster).await?;
+            return print(format!("{totals}\n").as_bytes());
         }
-        let mut before: NodeView = node.get("data").await?;
+        let mut before: NodeView = subject.sample(cluster).await?;
         let mut next = async || -> Result<String, Box<dyn Error>> {
-            let now: NodeView = node.get("data").await?;
+            let now: NodeView = subject.sample(cluster).await?;
+            let place = match &subject {
+                Subject::Executor(task) => format!("the executor of {}", task_names::shown(task)),
+                Subject::Daemon(_) | Subject::Framework(..) => now.address.to_string(),
+            };
             let samples = Samples {
+                place,
                 before: &before,
                 now: &now,
             };
-            let text = match (&self.actor, &framework) {
+            let text = match (&self.actor, &subject) {
                 (Some(name), _) => samples.one_actor(name)?,
-                (None, Some(id)) => samples.overview() + &framework::workers(id, cluster).await?,
-                (None, None) => samples.overview(),
+                (None, Subject::Framework(_, id)) => {
+                    samples.overview() + &framework::workers(id, cluster).await?
+                }
+                (None, _) => samples.overview(),
             };
             before = now;
             Ok(text)
@@ -87,6 +100,8 @@ impl Actors {
 
 /// Two views of a node.
 struct Samples<'a> {
+    /// The node's address, or the task of an executor.
+    place: String,
     before: &'a NodeView,
     now: &'a NodeView,
 }
@@ -127,7 +142,7 @@ impl<'a> Samples<'a> {
 
     fn overview(&self) -> String {
         let now = self.now;
-        let mut text = format!("Actors of {}\n{}\n", now.address, troubles(now));
+        let mut text = format!("Actors of {}\n{}\n", self.place, troubles(now));
         let rows: Vec<_> = now.actors.iter().map(|it| self.actor_row(it)).collect();
         let titles = ["ACTOR", "MAILBOX", "OLDEST", "EVENTS/S", "BUSY", "NOW"];
         text += &table(titles, &rows);
@@ -195,24 +210,23 @@ impl<'a> Samples<'a> {
                 name(&it.to),
                 it.count.to_string(),
                 format!("{rate:.0}"),
+                names(it),
             ]
         });
-        let titles = ["FROM", "TO", "MESSAGES", "PER S"];
+        let titles = ["FROM", "TO", "MESSAGES", "PER S", "NAMES"];
         section(titles, &rows.collect::<Vec<_>>(), MAX_ROWS, rates.len())
     }
 
     fn one_actor(&self, name: &str) -> Result<String, String> {
-        let NodeView {
-            actors, address, ..
-        } = self.now;
+        let (actors, place) = (&self.now.actors, &self.place);
         let Some(actor) = actors.iter().find(|it| it.id == name) else {
             let names: Vec<_> = actors.iter().map(|it| it.id.as_str()).collect();
             return Err(format!(
-                "{address} has no actor '{name}'. It has {}",
+                "{place} has no actor '{name}'. It has {}",
                 names.join(", ")
             ));
         };
-        let mut text = format!("{name}@{address}: {}\n", state(actor));
+        let mut text = format!("{name} at {place}: {}\n", state(actor));
         for wait in &actor.waits {
             let _ = writeln!(text, "  waits for {}", describe(wait));
         }
@@ -241,6 +255,16 @@ pub(super) fn silent_peers(node: &NodeView) -> String {
         .filter_map(line)
         .take(MAX_SILENT_PEERS)
         .collect()
+}
+
+/// Names the most frequent messages of a flow, without their packages.
+fn names(flow: &FlowView) -> String {
+    let names = flow.names.iter().take(MAX_NAMES);
+    let mut names: Vec<_> = names.filter_map(|it| it.rsplit('.').next()).collect();
+    if flow.names.len() > MAX_NAMES {
+        names.push("…");
+    }
+    names.join(", ")
 }
 
 /// Says what an actor does, or else the work that it waits for.

@@ -3,6 +3,7 @@
 mod actors;
 mod framework;
 mod node_client;
+mod subject;
 mod trace;
 mod waterfall;
 

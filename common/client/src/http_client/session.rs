@@ -98,24 +98,39 @@ impl Session {
         notice: fn(&mut A, u64, SessionEvent<E>, &mut Context<'_, A>),
         ended: fn(&mut A, u64, SessionEnd, &mut Context<'_, A>),
     ) -> Self {
+        let handle = context.handle();
+        let tell = move |news: SessionEvent<E>| {
+            let name = match &news {
+                SessionEvent::Opened => "subscribed",
+                SessionEvent::Events(_) => "events",
+                SessionEvent::Answered(_) => "response",
+            };
+            handle.call_from("subscription", name, move |actor, context| {
+                notice(actor, id, news, context);
+            });
+        };
+        Self::subscribe(node, id, config, subscribe, context, tell, ended)
+    }
+
+    /// Like [`open_from`](Self::open_from), for an actor that turns the reports into messages of its own. `tell` runs outside of
+    /// the actor's events.
+    pub fn subscribe<A: Actor, E: Described + 'static>(
+        node: Node,
+        id: u64,
+        config: SessionConfig,
+        subscribe: Bytes,
+        context: &mut Context<'_, A>,
+        tell: impl Fn(SessionEvent<E>) + 'static,
+        ended: fn(&mut A, u64, SessionEnd, &mut Context<'_, A>),
+    ) -> Self {
         let (calls, outgoing) = mpsc::unbounded_channel();
         let (open, closed) = oneshot::channel();
         let waiting = Arc::new(AtomicUsize::new(0));
-        let handle = context.handle();
         let exchange = Exchange {
             node,
             config,
             stream_id: OnceCell::new(),
-            tell: move |news| {
-                let name = match &news {
-                    SessionEvent::Opened => "subscribed",
-                    SessionEvent::Events(_) => "events",
-                    SessionEvent::Answered(_) => "response",
-                };
-                handle.call_from("subscription", name, move |actor, context| {
-                    notice(actor, id, news, context);
-                });
-            },
+            tell,
             waiting: Arc::clone(&waiting),
         };
         context.run(

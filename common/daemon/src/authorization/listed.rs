@@ -7,6 +7,7 @@ use model::acls::Action;
 const FOR_ALL_LOGINS: &[&str] = &[
     // Several daemons have these. The empty path is the front page, and a path without an endpoint.
     "", "/api/v1", "/assets", "/files/browse", "/files/download", "/files/read", "/health", "/help", "/state", "/version",
+    "/executor-actors",
     // The master.
     "/agent", "/api/v1/scheduler", "/create-volumes", "/destroy-volumes", "/election", "/explain", "/framework",
     "/frameworks", "/machine/down", "/machine/up", "/maintenance/schedule", "/maintenance/status", "/missing-agents",

@@ -11,7 +11,7 @@ use tests::http;
 use tests::process::{Process, program};
 use tests::scheduler::{Scheduler, command_task, framework_info};
 
-fn start(master: SocketAddr, arguments: &[&str]) -> Process {
+pub(super) fn start(master: SocketAddr, arguments: &[&str]) -> Process {
     let mut command = Command::new(program("mesos"));
     command.env("MESOS_MASTER", master.to_string());
     Process::start(command.args(arguments))
@@ -19,7 +19,7 @@ fn start(master: SocketAddr, arguments: &[&str]) -> Process {
 
 /// Returns the output of `mesos`. Panics if it ends with another status.
 #[track_caller]
-fn mesos(master: SocketAddr, status: i32, arguments: &[&str]) -> String {
+pub(super) fn mesos(master: SocketAddr, status: i32, arguments: &[&str]) -> String {
     let mut process = start(master, arguments);
     let code = process.wait().code();
     assert_eq!(code, Some(status), "{arguments:?}: {}", process.printed());
@@ -28,7 +28,7 @@ fn mesos(master: SocketAddr, status: i32, arguments: &[&str]) -> String {
 
 /// Asserts that lines with these words follow each other.
 #[track_caller]
-fn assert_in_order(text: &str, expected: &[&[&str]]) {
+pub(super) fn assert_in_order(text: &str, expected: &[&[&str]]) {
     let mut lines = text.lines();
     for words in expected {
         let has_them = |line: &str| words.iter().all(|word| line.contains(word));
@@ -69,7 +69,7 @@ fn commands_follow_a_launch_and_show_the_actors() {
     let text = mesos(master, 0, &arguments);
     let expected: &[&[&str]] = &[
         &["master", "SUBSCRIBE"],
-        &["allocator"],
+        &["allocator", "AddFramework"],
         &["master", "OFFERS → scheduler"],
         &["master", "ACCEPT ← scheduler"],
         &["slave(1)", "RunTaskMessage"],

@@ -9,6 +9,7 @@ mod domain_socket;
 pub(crate) mod earlier_releases;
 mod encryption;
 mod example;
+mod five_actors;
 mod frameworks;
 pub(crate) mod inside_containers;
 pub(crate) mod introspection;

@@ -68,5 +68,15 @@ fn the_page_shows_the_actor_that_holds_up_a_launch() {
     assert_eq!(browser.eval("document.images.length"), 0);
     let saved = "fetch(document.getElementById('save-otlp').href).then((it) => it.json())";
     assert!(browser.eval(saved)["resourceSpans"].is_array());
+    browser.wait_until("document.querySelector('#flows table').textContent.includes('AddAgent')");
     browser.check_looks("actors-of-a-master");
+
+    let task = "%3Cimg%20src%3Dx%3E";
+    browser.open(&format!(
+        "http://{master}/task/{}/{task}",
+        scheduler.framework
+    ));
+    browser.wait_for_text("task-executor(1) waits for: subscribe");
+    browser.wait_for_text("Its messages: Acknowledged");
+    browser.check_looks("executor-of-a-task");
 }
