@@ -226,7 +226,13 @@ impl<'a> Samples<'a> {
                 names.join(", ")
             ));
         };
-        let mut text = format!("{name} at {place}: {}\n", state(actor));
+        // An executor's node has no port, and its address tells nothing.
+        let at = if self.now.address.port() == 0 {
+            " in "
+        } else {
+            "@"
+        };
+        let mut text = format!("{name}{at}{place}: {}\n", state(actor));
         for wait in &actor.waits {
             let _ = writeln!(text, "  waits for {}", describe(wait));
         }
