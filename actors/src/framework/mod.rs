@@ -54,6 +54,7 @@ mod needs;
 mod runner;
 mod scheduler;
 mod serve;
+pub(crate) mod signals;
 mod start;
 mod task_spec;
 mod timers;

@@ -10,7 +10,7 @@ use client::http_client::ContentType;
 use client::login::Login;
 use client::settings::Settings;
 use daemon::flags::MasterLocator;
-use daemon::{interrupted, logging};
+use daemon::logging;
 use messages::v1::FrameworkInfo;
 use messages::v1::command_info::Uri;
 use runtime::{Node, Placement, World};
@@ -22,6 +22,7 @@ use super::actor::Framework;
 use super::errors::{RunError, SettingsError};
 use super::inbox::{Inbox, Receive};
 use super::scheduler::Scheduler;
+use super::signals::interrupted;
 use super::start::set_default_role;
 use super::user::current_user;
 use crate::ending::{OwnedNode, pass_on_panic};
@@ -89,7 +90,7 @@ pub struct Runner {
     /// The node from which the driver connects, if the actor's node has another encryption than the cluster.
     pub(super) client: Option<Node>,
     sets_up_logging: bool,
-    handles_signals: bool,
+    pub(crate) handles_signals: bool,
     stopper: Stopper,
 }
 

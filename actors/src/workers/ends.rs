@@ -49,17 +49,27 @@ pub(super) async fn explain_ends(
     cluster: &Cluster,
     explained: impl Fn(WorkerEnd),
 ) -> Option<String> {
+    // The agents that have not responded. All workers of a dead machine end together, and must not each wait for it.
+    let mut silent = Vec::new();
     loop {
+        if ends.is_empty() {
+            silent.clear();
+        }
         let mut end = ends.recv().await?;
         let has_failed = matches!(end.cause, EndCause::Failed | EndCause::Fatal);
         // A task that never started has no output, and that of a lost one can't be read.
         if let Some(task) = &end.task
             && has_failed
             && ends.len() < MAX_UNEXPLAINED_ENDS
-            && let Ok(Ok(lines)) = timeout(OUTPUT_TIMEOUT, last_errors(task, cluster)).await
-            && !lines.is_empty()
+            && !silent.contains(&task.agent_id)
         {
-            end.text += &format!(". Its stderr ends with: {}", lines.join(" | "));
+            match timeout(OUTPUT_TIMEOUT, last_errors(task, cluster)).await {
+                Ok(Ok(lines)) if !lines.is_empty() => {
+                    end.text += &format!(". Its stderr ends with: {}", lines.join(" | "));
+                }
+                Ok(_) => {}
+                Err(_) => silent.push(task.agent_id.clone()),
+            }
         }
         match end.cause {
             EndCause::Fatal => return Some(end.text),

@@ -55,7 +55,10 @@ pub enum WorkersError {
     /// The master has refused the framework, or the framework was interrupted.
     #[error(transparent)]
     Run(#[from] RunError),
-    /// A worker has come to the call that should have started it.
+    /// A map has no workers.
+    #[error("a map needs at least one worker")]
+    ZeroWorkers,
+    /// A worker has reached `Runner::map`, because `register` was not called before.
     #[error(
         "this worker has not found its function: call `workers::register` at the start of `main`, on each path"
     )]

@@ -46,7 +46,7 @@ pub(super) enum PoolInput {
     Joined(Option<String>, SocketAddr),
     /// The connection to a worker has ended.
     Lost(SocketAddr),
-    /// The same, and the coordinator needs a [`WorkerEnd`] even if the pool doesn't know the worker.
+    /// A request to a worker has failed. It always yields a [`WorkerEnd`], even for an unknown worker.
     AwaitEnd(SocketAddr),
     Replace(SocketAddr),
     Resize(usize),

@@ -90,7 +90,7 @@ impl Runner {
                 ..Variable::default()
             });
 
-        // A long queue is emptied without waiting for any output.
+        // It needs no bound, because `explain_ends` reads no output while many ends wait.
         let (ended, ends) = unbounded_channel();
         let pool = Pool::new(workers, role, command, ended);
         let mut pool = pin!(self.run_on(client, pool, Some(Inbox::new(inbox))));

@@ -26,6 +26,9 @@ use crate::framework::{RunError, Runner, Stopper};
 /// Maximum time for which a framework that has failed or was interrupted waits for its coordinator's present handler.
 const HANDLER_GRACE: Duration = Duration::from_secs(1);
 
+/// Room for the messages to and from one worker. It is twice a map's largest value, and its envelope.
+const BYTES_PER_WORKER: usize = 33 << 20;
+
 /// A framework with workers on a thread of its own. Dropping it ends the framework.
 #[derive(Debug)]
 pub(super) struct Running {
@@ -105,7 +108,7 @@ impl Runner {
         let node = tokio::select! {
             biased;
             () = self.interrupted() => return Err(RunError::Interrupted.into()),
-            node = listen(&keys, &cluster) => node?,
+            node = listen(&keys, &cluster, workers.count) => node?,
         };
         let label = NodeLabel::guard(&node, keys.certificate());
         let labels = self.framework_info.labels.get_or_insert_default();
@@ -134,11 +137,14 @@ impl Runner {
 }
 
 /// Starts the node to which the workers connect.
-async fn listen(keys: &Keys, cluster: &Cluster) -> Result<OwnedNode, WorkersError> {
-    let config = NodeConfig {
+async fn listen(keys: &Keys, cluster: &Cluster, workers: usize) -> Result<OwnedNode, WorkersError> {
+    let mut config = NodeConfig {
         tls: Some(Arc::new(keys.framework_tls().map_err(NodeError::from)?)),
         ..node_config(leader(cluster).await?, |name| env::var(name).ok())?
     };
+    // Otherwise, large inputs or outputs of many workers at once would cost some their connections.
+    let (limits, needed) = (&mut config.limits, workers.saturating_mul(BYTES_PER_WORKER));
+    (limits.bodies, limits.peers) = (limits.bodies.max(needed), limits.peers.max(needed));
     Ok(OwnedNode::new(Node::start(config).await?))
 }
 

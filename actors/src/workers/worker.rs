@@ -176,7 +176,7 @@ impl Worker {
     }
 }
 
-/// Waits until an actor has left a call unanswered for `limit`, and returns that. Returns `None` if it never will.
+/// Returns `limit` once the actor has ignored a probe for that long. Returns `None` without a limit, or if the actor ends.
 async fn hang<A: Actor>(actor: &Handle<A>, limit: Option<Duration>) -> Option<Duration> {
     let limit = limit?;
     loop {

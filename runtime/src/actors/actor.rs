@@ -91,7 +91,8 @@ type MessageHandler<A> =
 
 struct MessageEntry<A: Actor> {
     help: &'static str,
-    message_type: MessageType,
+    /// `None` for a message of a set, which any later declaration may replace.
+    message_type: Option<MessageType>,
     handle: MessageHandler<A>,
 }
 
@@ -177,7 +178,7 @@ impl<A: Actor> Declaration<A> {
         )
     }
 
-    /// Handles all messages of a set.
+    /// Handles all messages of a set. A later declaration may take one of them over, also with another type.
     pub fn on_any<S: MessageSet>(
         &mut self,
         handler: fn(&mut A, &Pid, S, &mut Context<'_, A>),
@@ -225,18 +226,23 @@ impl<A: Actor> Declaration<A> {
             name,
             MessageEntry {
                 help,
-                message_type,
+                message_type: Some(message_type),
                 handle,
             },
         );
         self
     }
 
-    /// Adds a handler. It replaces an earlier one for the same type.
+    /// Adds a handler. It replaces an earlier one for the same type, or from a set.
     fn insert(&mut self, name: &'static str, entry: MessageEntry<A>) {
         let later = entry.message_type;
-        let earlier = self.messages.insert(name, entry).map(|it| it.message_type);
-        if let Some(earlier) = earlier.filter(|it| it.id != later.id) {
+        let earlier = self
+            .messages
+            .insert(name, entry)
+            .and_then(|it| it.message_type);
+        if let Some((earlier, later)) = earlier.zip(later)
+            && earlier.id != later.id
+        {
             self.conflict = Some(format!(
                 "the actor '{}' declares two messages with the name '{name}': {} and {}. Give each a type and a \
                  name of its own with `message!`",
@@ -284,5 +290,8 @@ impl<A: Actor, S: MessageSet> MessageVisitor<S> for AddMessages<'_, A, S> {
             .on(help, move |actor, from, message, context| {
                 handler(actor, from, variant(message), context);
             });
+        if let Some(entry) = self.declaration.messages.get_mut(M::NAME) {
+            entry.message_type = None;
+        }
     }
 }

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::mem::take;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use actix::Recipient;
 use bytes::Bytes;
@@ -21,6 +21,8 @@ use crate::machine::limits::Limits;
 use crate::machine::sync::lock;
 use crate::remote::Origin;
 
+/// Polling interval while a mailbox is full.
+pub(crate) const MAILBOX_POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// Number of full queues of other nodes that a full mailbox still takes, since they may have been on their way.
 const OVERFLOW_QUEUES: usize = 4;
 /// Approximate memory of a waiting event, without its body.

@@ -13,7 +13,7 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 
 use super::Peers;
 use super::control::Confirm;
-use super::identity::{address_of, digest, for_address, is_proved};
+use super::identity::{address_of, alias_key, digest, is_proved};
 use super::reader::{Check, Reader};
 use super::state::{End, Mode, Peer, State};
 use super::table::Table;
@@ -53,16 +53,15 @@ impl Peers {
         !self.is_one_way.load(Ordering::Relaxed) && message.from.pid().is_some_and(is_fitting)
     }
 
-    /// Returns the alias of a node without a port that has dialled neither this node's address nor the socket's `local`
-    /// one. The way may be a forwarded port, but also a third node that passes the handshake on. So this connection
-    /// must not attract the messages for the node's own address.
+    /// Returns a separate address for a client without a port that has dialled neither this node's address nor the
+    /// socket's `local` one. It may come through a forwarded port, but a third node may also have replayed its handshake.
     pub(super) fn alias(&self, handshake: &Handshake, local: Option<SocketAddr>) -> Option<Alias> {
         let (key, dialled) = (handshake.key?, handshake.proof?.dialled);
         let canonical = |it: SocketAddr| (it.ip().to_canonical(), it.port());
         let mut own = local.into_iter().chain([self.me.address]).map(canonical);
         (!own.any(|it| it == canonical(dialled))).then(|| Alias {
             own: address_of(key),
-            known_as: address_of(for_address(key, dialled)),
+            known_as: address_of(alias_key(key, dialled)),
         })
     }
 

@@ -7,13 +7,13 @@ use std::sync::atomic::Ordering;
 
 use bytes::BytesMut;
 use runtime_core::Pid;
-use runtime_core::libprocess::{FirstResponse, MessageReader};
+use runtime_core::libprocess::{FirstResponse, Incoming, MessageReader};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
 use tracing::warn;
 
 use super::Peers;
-use super::control::Confirm;
+use super::control::{Confirm, SIGNAL};
 use super::identity::digest;
 use super::links::LINKS;
 use super::reader::{Reader, receive};
@@ -187,8 +187,11 @@ impl Peers {
                 drop(buffer);
                 return discard_responses(peer, input).await;
             }
-            let check =
-                |node: &Node, message: &_| node.check_message(certificate.as_ref(), message);
+            let check = |node: &Node, message: &Incoming| match &certificate {
+                // A server that is not verified may send no messages, but this node's own need its signals.
+                None if message.name == SIGNAL => Ok(()),
+                certificate => node.check_message(certificate.as_ref(), message),
+            };
             let parser = &mut MessageReader::new(self.limits.request());
             let reader = Reader::new(self, peer, peer.address, &check);
             Box::pin(reader.run(None, input, &mut buffer, parser)).await

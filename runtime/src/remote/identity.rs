@@ -25,7 +25,7 @@ pub(crate) struct Identity {
 impl Identity {
     /// Creates an identity. `signs` costs a key pair, which only a node without a port needs.
     pub(crate) fn new(secret: u128, signs: bool) -> Self {
-        // As IP addresses, these purposes are multicast ones. So no token is derived from the same numbers.
+        // As IP addresses, these two purposes are multicast ones, which no node dials. So no token has the same input.
         let key_pair = || {
             KeyPair::from_seed(Seed::new(join(
                 [1, 2].map(|it| derive(secret, u128::MAX - it)),
@@ -75,11 +75,20 @@ fn signed_text(dialled: SocketAddr) -> String {
 }
 
 fn key_of(public_key: &[u8; 32]) -> u128 {
-    SIGNED_PREFIX << 96 | first_output(*public_key) >> 32
+    needing_proof(first_output(*public_key))
 }
 
-/// Returns the number that belongs to a secret at one address. It tells nothing about those for other addresses.
-pub(super) fn for_address(secret: u128, address: SocketAddr) -> u128 {
+fn needing_proof(number: u128) -> u128 {
+    SIGNED_PREFIX << 96 | number >> 32
+}
+
+/// Returns the key that stands in for a node's own at a forwarded address. Others can compute it, but nobody can prove it.
+pub(super) fn alias_key(key: u128, dialled: SocketAddr) -> u128 {
+    needing_proof(for_address(key, dialled))
+}
+
+/// Derives a secret's token for one address. It reveals no other address's token.
+fn for_address(secret: u128, address: SocketAddr) -> u128 {
     let ip = match address.ip() {
         IpAddr::V4(ip) => ip.to_ipv6_mapped(),
         IpAddr::V6(ip) => ip,
@@ -118,6 +127,15 @@ fn first_output(key: [u8; 32]) -> u128 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn neither_a_key_nor_its_alias_is_accepted_without_a_proof() {
+        let to = ([10, 0, 0, 1], 7000).into();
+        let handshake = Identity::new(1, true).handshake(to, 1, false);
+        let (key, proof) = (handshake.key.unwrap(), handshake.proof.as_ref());
+        assert!(is_proved(key, proof) && !is_proved(key, None));
+        assert!(!is_proved(alias_key(key, to), proof) && !is_proved(alias_key(key, to), None));
+    }
 
     /// The bytes are those of test vector 1 in RFC 8439, A.1.
     #[test]

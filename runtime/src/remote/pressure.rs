@@ -12,9 +12,8 @@ use tokio::task::JoinSet;
 
 use super::Peers;
 use super::control::Signal;
-use super::incoming::wait_for_room;
 use super::state::Peer;
-use crate::actors::mailbox::Mailbox;
+use crate::actors::mailbox::{MAILBOX_POLL_INTERVAL, Mailbox};
 use crate::actors::node::Node;
 use crate::actors::records::clip;
 use crate::machine::sync::lock;
@@ -31,7 +30,7 @@ pub(super) struct FullMailboxes {
 }
 
 impl FullMailboxes {
-    /// Reports a full mailbox to the peer that has just added to it. Waits if the mailbox overflows.
+    /// Reports a full mailbox to the peer that has just added to it. Waits while the mailbox overflows.
     pub(super) async fn report(&mut self, node: &Node, peer: &Arc<Peer>, mailbox: &Mailbox) {
         while let Some(Ok(id)) = self.watchers.try_join_next() {
             self.reported.remove(&id);
@@ -48,7 +47,13 @@ impl FullMailboxes {
             });
         }
         if mailbox.overflows(node.limits()) {
-            peer.hold_back(wait_for_room(node, mailbox)).await;
+            node.inner.held_back.increment();
+            peer.hold_back(async {
+                while mailbox.overflows(node.limits()) {
+                    tokio::time::sleep(MAILBOX_POLL_INTERVAL).await;
+                }
+            })
+            .await;
         }
     }
 }

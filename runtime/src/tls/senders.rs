@@ -12,7 +12,7 @@ use crate::actors::node::Node;
 use crate::actors::request::{NoResponse, is_request};
 use crate::machine::metrics::{Counter, Metrics};
 use crate::machine::platform::PeerCertificate;
-use crate::remote::control::{SIGNAL, is_control_message};
+use crate::remote::control::is_control_message;
 
 /// Decides whether the owner of a certificate may send the named message. Returns the reason if not.
 type MessageGuard = dyn Fn(&PeerCertificate, &str) -> Result<(), String> + Send + Sync;
@@ -42,11 +42,6 @@ impl Guards {
         certificate: Option<&PeerCertificate>,
         message: &Incoming,
     ) -> Result<(), String> {
-        let guard_links = |certificate| self.links.get().map_or(Ok(()), |it| it(certificate));
-        // A signal concerns only its connection, so its sender's address doesn't matter.
-        if message.name == SIGNAL {
-            return certificate.map_or(Ok(()), guard_links);
-        }
         let certificate = certificate.ok_or("A message needs a client certificate.")?;
         if !matches!(&message.from, Peer::Resolved(from) if certificate.addresses.contains(&from.address.ip()))
         {
@@ -56,7 +51,7 @@ impl Guards {
         }
         let ends_request = message.name == NoResponse::NAME && is_request(message.to.as_str());
         if is_control_message(&message.name) || ends_request {
-            return guard_links(certificate);
+            return self.links.get().map_or(Ok(()), |guard| guard(certificate));
         }
         (self.messages.get()).map_or(Ok(()), |guard| guard(certificate, &message.name))
     }

@@ -141,7 +141,7 @@ thread_local! {
     static ALIAS: Cell<Option<Alias>> = const { Cell::new(None) };
 }
 
-/// The two addresses of a node that another one doesn't know by its own.
+/// The own address of a node without a port, and the address by which this node knows it.
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
 pub struct Alias {

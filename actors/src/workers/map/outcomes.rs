@@ -17,7 +17,7 @@ use super::coordinator::Coordinator;
 use super::error::MapError;
 use super::function::{FUNCTION_VARIABLE, Function};
 use super::protocol::Transferable;
-use crate::framework::Runner;
+use crate::framework::{Runner, signals};
 use crate::workers::start::Running;
 use crate::workers::{Workers, WorkersError};
 
@@ -32,7 +32,7 @@ impl Runner {
     /// or block. An input or output may have 16 MB.
     ///
     /// An input is [repeated](Workers::retries) if the function panics, or if its worker crashes or hangs. After that it
-    /// fails by itself, as [`MapError::Input`]. Attempts that end by preemption or with their agent don't count. So the
+    /// fails by itself, as [`MapError::Input`]. Attempts that end by preemption don't count. So the
     /// function may run more than once for an input, but each input has one outcome.
     pub fn map<I: Transferable, O: Transferable>(
         self,
@@ -41,14 +41,16 @@ impl Runner {
         inputs: impl IntoIterator<Item = I, IntoIter: Send + 'static>,
     ) -> Outcomes<I, O> {
         let (sender, arriving) = channel(MAX_UNREAD_OUTCOMES);
-        // Otherwise each worker would start workers of its own.
-        if env::var_os(FUNCTION_VARIABLE).is_some() {
-            let _ = sender.try_send(Err(MapError::Framework(WorkersError::Unregistered)));
+        if let Err(error) = check(&workers) {
+            let _ = sender.try_send(Err(MapError::Framework(error)));
             return Outcomes {
                 arriving,
                 framework: None,
                 feeder: None,
             };
+        }
+        if self.handles_signals {
+            signals::restore_default_between_runs();
         }
         let ((feed, fed), mut inputs) = (channel(1), inputs.into_iter());
         // Sending fails when the framework has ended.
@@ -79,6 +81,16 @@ impl Runner {
         node.terminate(&node.pid(<Coordinator<I, O> as runtime::Actor>::KIND));
         end
     }
+}
+
+fn check(workers: &Workers) -> Result<(), WorkersError> {
+    // Otherwise each worker would start workers of its own.
+    if env::var_os(FUNCTION_VARIABLE).is_some() {
+        return Err(WorkersError::Unregistered);
+    }
+    (workers.count > 0)
+        .then_some(())
+        .ok_or(WorkersError::ZeroWorkers)
 }
 
 /// The outcomes of [`Runner::map`]. The iterator ends when the framework has ended with its workers. Dropping it

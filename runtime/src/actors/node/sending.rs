@@ -9,13 +9,11 @@ use tracing::warn;
 
 use super::Node;
 use crate::actors::filter::Mail;
-use crate::actors::mailbox::{Body, Event, Mailbox};
+use crate::actors::mailbox::{Body, Event, MAILBOX_POLL_INTERVAL, Mailbox};
 use crate::actors::records::{Kind, Reason, Waiting};
 use crate::actors::request::is_request;
 use crate::remote::Origin;
 
-/// Polling interval while a mailbox is full.
-const MAILBOX_POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// Size of the buffer in which a message is encoded at first. Most need no larger one.
 const USUAL_BODY_BYTES: usize = 256;
 

@@ -269,6 +269,27 @@ async fn messages_on_the_way_back_pass_the_guard() {
 }
 
 #[tokio::test]
+async fn a_signal_opens_no_connection_past_the_guard() {
+    let there = Office::start(|_| ()).await;
+    there.node.guard_messages(|_, _| Ok(()));
+    let (pid, mut first) = (&there.pid, Vec::new());
+    libprocess::encode(
+        pid,
+        pid,
+        "runtime.Signal",
+        Codec::Json,
+        br#"{"Ping":1}"#,
+        &mut first,
+    );
+    Handshake::new(1, 1, None).add_to(&mut first);
+    let mut socket = TcpStream::connect(pid.address).await.unwrap();
+    socket.write_all(&first).await.unwrap();
+    let mut status = [0; "HTTP/1.1 403".len()];
+    socket.read_exact(&mut status).await.unwrap();
+    assert_eq!(&status, b"HTTP/1.1 403");
+}
+
+#[tokio::test]
 async fn refusals_come_back_on_one_node_and_between_two() {
     let there = Office::start(|_| ()).await;
     let mut here = Office::on(Node::offline(World::Real));

@@ -1,6 +1,7 @@
 //! Tests frameworks with workers on `mesos-local`.
 
 use std::fs;
+use std::os::unix::process::ExitStatusExt as _;
 use std::process::{self, Command};
 use std::sync::mpsc;
 use std::thread;
@@ -165,4 +166,29 @@ fn an_interruption_does_not_wait_for_the_coordinators_handler() {
         "{outcome:?}"
     );
     assert!(local.process.terminate().success());
+}
+
+#[test]
+fn a_signal_ends_a_program_that_goes_on_after_its_map() {
+    const IS_PROGRAM: &str = "IS_PROGRAM";
+    if std::env::var_os(IS_PROGRAM).is_some() {
+        for (count, expected) in [(0, "at least one worker"), (1, "127.0.0.1:1")] {
+            let workers = Workers::new(count, "cpus:1".parse().unwrap());
+            let runner = Runner::new("127.0.0.1:1", Default::default());
+            let mut outcomes = runner.map(workers, register(|it: u8| it), [1]);
+            let error = actors::runtime::run(outcomes.next_async())
+                .unwrap()
+                .unwrap_err();
+            assert!(error.to_string().contains(expected), "{error}");
+        }
+        println!("the maps have ended");
+        loop {
+            std::thread::park();
+        }
+    }
+    let mut program = Command::new(std::env::current_exe().unwrap());
+    program.args(["a_signal_ends_a_program_that_goes_on", "--nocapture"]);
+    let mut program = Process::start(program.env(IS_PROGRAM, ""));
+    program.wait_for_line("the maps have ended");
+    assert_eq!(program.terminate().signal(), Some(15));
 }

@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use actors::framework::{Driver, Room, Scheduler, TaskSpec, Timer, run};
 use actors::messages::v1::{FrameworkInfo, Offer, TaskState, TaskStatus};
-use actors::model::{Role, task_state::TaskStateExt as _};
+use actors::model::task_state::TaskStateExt as _;
 
 const DELAY: Duration = Duration::from_secs(10);
 
@@ -21,7 +21,7 @@ impl Scheduler for Retry {
             let id = format!("attempt-{}", self.attempts + 1);
             if self.running.is_none()
                 && !self.is_waiting
-                && let Some(task) = spec.place(&id, &mut Room::of(&offer, &Role::any()))
+                && let Some(task) = spec.place(&id, &mut Room::of(&offer, &driver.role()))
                 && driver.launch(vec![offer.id], vec![task], None).is_ok()
             {
                 self.attempts += 1;
