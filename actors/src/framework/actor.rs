@@ -17,6 +17,9 @@ use crate::scheduler_driver::{Refusal, SchedulerActor, SchedulerDriver};
 /// Maximum time for which a scheduler that has finished waits for a master to end its tasks.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// Maximum time for which a finished framework waits for the response to its first subscription.
+const SUBSCRIPTION_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// The actor around a [`Scheduler`].
 pub(super) struct Framework<S: Scheduler> {
     driver: SchedulerDriver,
@@ -97,11 +100,17 @@ impl<S: Scheduler> Framework<S> {
 
     /// Ends the framework with its tasks. If it has lost its master, it waits for the next one.
     fn finish(&mut self, context: &mut Context<'_, Self>) {
-        if self.driver.is_subscribed() || !self.has_id() {
-            return self.leave(context);
+        if self.driver.is_subscribed() {
+            self.leave(context);
+        } else if self.has_id() {
+            info!("waiting for a master to end the framework");
+            context.after(FINISH_TIMEOUT, Self::leave);
+        } else if self.driver.has_session() {
+            // The master may have registered the framework already.
+            context.after(SUBSCRIPTION_TIMEOUT, Self::leave);
+        } else {
+            self.leave(context);
         }
-        info!("waiting for a master to end the framework");
-        context.after(FINISH_TIMEOUT, Self::leave);
     }
 
     /// Ends the framework now. Without a master, its tasks stay.

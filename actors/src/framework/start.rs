@@ -111,6 +111,7 @@ async fn upload(
 ) {
     use uploads::sending::{Archive, Item, keep, send};
 
+    tracing::info!("uploading the framework's files to the scheduler");
     let scheduler = client::scheduler::Scheduler::new(cluster);
     let roles = framework_roles(&info).unwrap_or_default();
     let group = roles.first().and_then(|it| teams::of_role(it.as_str()));

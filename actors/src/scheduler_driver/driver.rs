@@ -118,6 +118,11 @@ impl SchedulerDriver {
         self.teardown.subscribe()
     }
 
+    /// Returns whether the driver is subscribed, or has asked a master for that.
+    pub(crate) fn has_session(&self) -> bool {
+        self.session.is_some()
+    }
+
     pub(super) fn is_teardown(&self, call: CallId) -> bool {
         self.teardown.borrow().iter().any(|it| it.call == call)
     }

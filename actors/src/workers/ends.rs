@@ -86,7 +86,7 @@ async fn last_errors(task: &Task, cluster: &Cluster) -> Result<Vec<String>, Clus
     let size = cluster.read_sandbox(task, "stderr", -1).await?.offset;
     let start = size.saturating_sub(MAX_OUTPUT_BYTES).cast_signed();
     let text = cluster.read_sandbox(task, "stderr", start).await?.data;
-    let lines: Vec<_> = text.lines().collect();
+    let lines: Vec<_> = text.lines().filter(|it| !it.trim().is_empty()).collect();
     let last = lines
         .iter()
         .skip(lines.len().saturating_sub(MAX_OUTPUT_LINES));

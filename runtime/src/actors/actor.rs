@@ -54,7 +54,7 @@ pub trait Actor: Send + Sized + 'static {
     /// Declares the messages and HTTP endpoints that the actor handles. The declaration also
     /// feeds `/help` and `/__processes__`.
     ///
-    /// If two types of messages have the same name, the actor panics at its start, and is not restarted.
+    /// If two types of messages have the same name, the actor panics at its start, and a supervisor gives up at once.
     fn declare(declaration: &mut Declaration<Self>);
 
     /// Runs before the first event.

@@ -132,7 +132,6 @@ impl<A: Actor> Host<A> {
     /// Initializes a new actor. Returns false, as it is not terminated.
     fn initialize(&mut self) -> bool {
         if let Some(conflict) = &self.declaration.conflict {
-            self.core.is_stopping = true;
             #[expect(
                 clippy::panic,
                 reason = "it is a mistake in the program, and is printed even without a log"

@@ -217,9 +217,13 @@ impl<A: Actor> Supervisor<A> {
         id: ActorId,
         mut create: impl FnMut() -> A + Send + 'static,
         placement: Placement,
-        restarts: Restarts,
+        mut restarts: Restarts,
         parent: Option<Parent>,
     ) -> Result<Supervised<A>, SpawnError> {
+        if Declaration::<A>::of_actor().0.conflict.is_some() {
+            // Each start would fail in the same way.
+            restarts.limit = 0;
+        }
         let ownership = (parent.as_ref()).map_or(Ownership::Free, |it| it.ownership.clone());
         let family = Family::new(ownership.family());
         let own_id = ActorId::new(format!("{id}-supervisor"));

@@ -2,8 +2,9 @@
 
 use std::any::{Any, type_name};
 use std::marker::PhantomData;
-use std::panic::{AssertUnwindSafe, Location, catch_unwind};
-use std::{env, fmt, process};
+use std::panic::{AssertUnwindSafe, Location, catch_unwind, resume_unwind};
+use std::sync::mpsc;
+use std::{env, fmt, process, thread};
 
 use runtime::{Actor, Context, Declaration, Pid};
 
@@ -15,6 +16,9 @@ pub(super) const FUNCTION_VARIABLE: &str = "MESOS_WORKER_FUNCTION";
 
 /// Maximum length of a panic's message in a response.
 const MAX_PANIC_BYTES: usize = 2000;
+
+/// Size of the function's stack. It is that of a main thread on Linux.
+const STACK_BYTES: usize = 8 << 20;
 
 /// A function from `I` to `O` that this program's workers can apply. [`register`] returns it.
 pub struct Function<I, O> {
@@ -65,7 +69,7 @@ fn name_of<F>(_: &F) -> &'static str {
 )]
 async fn work<I: Transferable, O: Transferable>(function: impl FnMut(I) -> O + Send + 'static) {
     let outcome = match Worker::join().await {
-        Ok(Some(worker)) => worker.apply(function).await,
+        Ok(Some(worker)) => worker.apply(on_plain_thread(function)).await,
         Ok(None) => return,
         Err(error) => Err(error),
     };
@@ -73,6 +77,24 @@ async fn work<I: Transferable, O: Transferable>(function: impl FnMut(I) -> O + S
         eprintln!("{error}");
     }
     process::exit(outcome.is_err().into());
+}
+
+/// Moves a function to a thread without an event loop, where it may start a runtime of its own, as blocking clients do.
+fn on_plain_thread<I: Transferable, O: Transferable>(
+    mut function: impl FnMut(I) -> O + Send + 'static,
+) -> impl FnMut(I) -> O + Send + 'static {
+    let ((inputs, waiting), (done, outputs)) = (mpsc::channel(), mpsc::channel());
+    let serve = move || {
+        let mut apply = |input| catch_unwind(AssertUnwindSafe(|| function(input)));
+        waiting.iter().try_for_each(|input| done.send(apply(input)))
+    };
+    // Without the thread, the channels are closed, and each input fails.
+    let _ = thread::Builder::new().stack_size(STACK_BYTES).spawn(serve);
+    move |input| {
+        let output = inputs.send(input).ok().and_then(|()| outputs.recv().ok());
+        let output = output.unwrap_or_else(|| Err(Box::new("the worker can't start a thread")));
+        output.unwrap_or_else(|panic| resume_unwind(panic))
+    }
 }
 
 impl Worker {

@@ -24,7 +24,7 @@ impl Encoded {
         match rmp_serde::to_vec_named(value) {
             Ok(bytes) if bytes.len() <= MAX_VALUE_BYTES => Ok(Self(bytes)),
             Ok(bytes) => Err(format!(
-                "the {name} has {} bytes, and the limit is {} MB. Use smaller inputs, or pass the names of files",
+                "the {name} has {} bytes, and the limit is {} MB. Split the work further, or pass the names of files",
                 bytes.len(),
                 MAX_VALUE_BYTES >> 20
             )),

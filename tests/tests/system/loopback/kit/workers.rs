@@ -61,7 +61,8 @@ fn the_example_claims_room_gives_way_to_a_service_and_is_shown() {
     let batch = ["run", "--cpus=0.5", "--array=1-2", "exec sleep 60{}"];
     let mut batch = Process::start(&mut local.command("mesos", &batch));
     eventually("the batch runs", || {
-        local.mesos(&["ps"]).matches("running").count() == 2
+        let is_running = |it: &&str| it.starts_with("command-") && it.contains("running");
+        local.mesos(&["ps"]).lines().filter(is_running).count() == 2
     });
     // Its input stays open.
     let (mut framework, _input) =
@@ -91,6 +92,9 @@ fn the_example_claims_room_gives_way_to_a_service_and_is_shown() {
 }
 
 fn read_or_crash(file: String) -> String {
+    // A blocking client starts a runtime of its own.
+    let own = tokio::runtime::Builder::new_current_thread().build();
+    let file = own.unwrap().block_on(async { file });
     fs::read_to_string(file).unwrap_or_else(|_| {
         eprintln!("my last words");
         process::exit(3)
