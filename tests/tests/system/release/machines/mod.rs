@@ -8,6 +8,7 @@ mod fixture;
 mod full_disks;
 mod identity;
 mod month;
+mod older_upgrade;
 mod one_machine;
 mod one_server;
 mod ports_and_limits;
