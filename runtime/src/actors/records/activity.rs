@@ -19,6 +19,8 @@ pub struct Activity {
     pub handled: BTreeMap<(Kind, Cow<'static, str>), Handled>,
     /// Received messages by sender.
     pub senders: Flows,
+    /// For each name of an event, a bit for each position in `senders` from which one came.
+    pub(crate) senders_by_name: BTreeMap<Cow<'static, str>, u64>,
     /// The position in `senders` of the event that is being handled.
     sender: Option<usize>,
     /// The event whose handling took longest.
@@ -44,8 +46,6 @@ pub struct Handled {
     pub waited: Duration,
     /// The longest time in the handler.
     pub slowest: Duration,
-    /// A bit for each position in [`Activity::senders`] from which such an event came.
-    pub(crate) senders: u64,
 }
 
 /// The event whose handling took longest.
@@ -120,9 +120,14 @@ impl Activity {
                 ended: now,
             });
         }
+        if let Some(bit) = sender.map(|position| 1 << position) {
+            match self.senders_by_name.get_mut(&*event.name) {
+                Some(bits) => *bits |= bit,
+                None => _ = self.senders_by_name.insert(event.name.clone(), bit),
+            }
+        }
         let handled = self.handled.entry((event.kind, event.name)).or_default();
         handled.count += 1;
-        handled.senders |= sender.map_or(0, |position| 1 << position);
         handled.total += took;
         handled.waited += started - event.since;
         handled.slowest = handled.slowest.max(took);

@@ -69,10 +69,12 @@ pub(super) fn of(node: &Node) -> NodeView {
 
 /// Returns the names of the events from the sender at this position, the most frequent first.
 fn names_from(activity: &Activity, sender: usize) -> Vec<String> {
+    let has_sent = |name: &str| {
+        let bits = activity.senders_by_name.get(name);
+        bits.is_some_and(|bits| bits & (1 << sender) != 0)
+    };
     let handled = activity.handled.iter();
-    let mut handled: Vec<_> = handled
-        .filter(|(_, it)| it.senders & (1 << sender) != 0)
-        .collect();
+    let mut handled: Vec<_> = handled.filter(|((_, name), _)| has_sent(name)).collect();
     handled.sort_by_key(|(_, it)| Reverse(it.count));
     handled
         .iter()
