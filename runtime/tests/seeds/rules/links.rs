@@ -141,22 +141,12 @@ fn judge_survival(facts: Facts<'_>, number: usize, link: &Link, verdict: &mut Ve
         let is_lost = exit.is_some_and(|(time, reason)| {
             *reason == ExitReason::ConnectionLost && span.contains(&time)
         });
-        // The other direction may need a new connection, which doesn't wait that long.
-        let has_gap = facts.history.notes.iter().any(|it| {
-            (facts.machine(it.sender), it.to) == (target, me)
-                && span.contains(&it.sent.time)
-                && it.handled.is_empty()
-        });
-        if is_lost && has_gap {
-            verdict.excuse(Rule::LinkSurvives, "a message to the linker's node is lost");
-        } else {
-            verdict.judge(
-                Rule::LinkSurvives,
-                "short losses of packets",
-                !is_lost,
-                || format!("link {number} has ended in {span:?}: {link:?}"),
-            );
-        }
+        verdict.judge(
+            Rule::LinkSurvives,
+            "short losses of packets",
+            !is_lost,
+            || format!("link {number} has ended in {span:?}: {link:?}"),
+        );
     }
 }
 
