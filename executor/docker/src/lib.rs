@@ -13,6 +13,7 @@ mod pull;
 mod request;
 mod status;
 
+use std::collections::HashMap;
 use std::fs;
 use std::io::{self, Write as _};
 use std::path::Path;
@@ -22,9 +23,9 @@ use std::time::Duration;
 use engine::container::{AttachContainerResults, LogOutput};
 use engine::models::{ContainerConfig, ContainerInspectResponse};
 use engine::query_parameters::{
-    AttachContainerOptionsBuilder, CreateContainerOptionsBuilder, InspectContainerOptions,
-    KillContainerOptionsBuilder, ResizeContainerTTYOptionsBuilder, StartContainerOptions,
-    WaitContainerOptionsBuilder,
+    AttachContainerOptionsBuilder, CreateContainerOptionsBuilder, EventsOptionsBuilder,
+    InspectContainerOptions, KillContainerOptionsBuilder, ResizeContainerTTYOptionsBuilder,
+    StartContainerOptions, WaitContainerOptionsBuilder,
 };
 use engine::{Docker, Error, REQUEST_TIMEOUT, explain, is_missing};
 use futures_util::StreamExt as _;
@@ -242,6 +243,10 @@ impl Shared {
         let mut outage = None;
         loop {
             match (inspect(engine, name).await, status) {
+                (Ok(found), Some(status)) if found.restart_count > Some(0) => {
+                    let first = first_status(engine, &found).await;
+                    return Ok(exit(first.unwrap_or(status), &found));
+                }
                 (found, Some(status)) => return Ok(exit(status, &found.unwrap_or_default())),
                 (Ok(found), None) if is_running(&found) => {
                     // The engine was restarted under the container.
@@ -360,6 +365,17 @@ async fn wait(engine: Docker, name: String, condition: &str) -> Option<i64> {
         Err(Error::DockerContainerWaitError { code, .. }) => Some(code),
         _ => None,
     }
+}
+
+/// Reads the status of a restarted container's first run from the engine's events. If the restart overtakes a wait,
+/// Docker 20.10 answers that wait with the status 0.
+async fn first_status(engine: &Docker, found: &ContainerInspectResponse) -> Option<i64> {
+    let filters = [("container", found.id.as_deref()?), ("event", "die")];
+    let filters: HashMap<_, _> = filters.map(|(key, it)| (key, vec![it])).into();
+    let options = EventsOptionsBuilder::new().since("1").filters(&filters);
+    let mut events = engine.events(Some(options.build()));
+    let event = timeout(REQUEST_TIMEOUT, events.next()).await.ok()??.ok()?;
+    event.actor?.attributes?.get("exitCode")?.parse().ok()
 }
 
 /// Copies output to that of this process, which goes to the sandbox.
