@@ -148,6 +148,8 @@ const FLAGS: &[Flag] = &[
     Flag::bool("preemption", "Kill preemptible tasks, such as the commands of `mesos run`, when a service or\n\
          job needs their room.")
         .default("false"),
+    Flag::duration("max_preemption_grace", "Longest grace period of a preempted task. By default, it gets as much as\n\
+         it asks for."),
     Flag::bool("team_frameworks", "Let members of teams, and tasks with logins, run frameworks that get no more than\n\
          a team's services. `mesos init` sets it.")
         .default("false"),

@@ -33,6 +33,8 @@ pub struct Config {
     pub idle_offer_timeout: Option<Duration>,
     /// `--preemption`: whether preemptible tasks are killed for urgent claims.
     pub preemption: bool,
+    /// `--max_preemption_grace`: the longest grace period of such a task, if limited.
+    pub max_preemption_grace: Option<Duration>,
     /// `--registry_gc_interval`.
     pub registry_gc_interval: Duration,
     /// `--registry_max_agent_age`, also for removed frameworks.
@@ -94,6 +96,7 @@ impl Default for Config {
             offer_timeout: None,
             idle_offer_timeout: None,
             preemption: false,
+            max_preemption_grace: None,
             registry_gc_interval: Duration::from_secs(15 * 60),
             registry_max_agent_age: Duration::from_secs(14 * 24 * 60 * 60),
             registry_max_agent_count: 100 * 1024,

@@ -16,6 +16,7 @@ use model::task_state::TaskStateExt as _;
 use uuid::Uuid;
 
 use self::preemption::Preempted;
+pub(crate) use self::preemption::URGENT_TASK;
 use self::statuses::Statuses;
 use crate::limits::{FREE_TASK_BYTES, RECORD_BYTES};
 

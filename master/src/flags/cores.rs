@@ -62,6 +62,7 @@ pub(super) fn master(
             .get::<Option<Duration>>("idle_offer_timeout")?
             .filter(|it| !it.is_zero()),
         preemption: flags.get("preemption")?,
+        max_preemption_grace: flags.get("max_preemption_grace")?,
         team_frameworks: flags.get("team_frameworks")?,
         registry_gc_interval: flags.get("registry_gc_interval")?,
         registry_max_agent_age: flags.get("registry_max_agent_age")?,

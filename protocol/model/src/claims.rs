@@ -17,6 +17,12 @@ pub const ADDRESS: &str = "@claims";
 /// The label with which a task, by the value `true`, lets the master kill it for an urgent claim.
 pub const PREEMPTIBLE_LABEL: &str = "mesos.preemptible";
 
+/// The label with which a task, by the value `true`, says that it repeats a preempted one. The master chooses it last.
+pub const REPEATED_LABEL: &str = "mesos.repeats_preempted";
+
+/// The label of a preempted task's last status. Its value has words for the task that gets the room.
+pub const PREEMPTED_FOR_LABEL: &str = "mesos.preempted_for";
+
 /// The label with which a framework, by the value `true`, asks for the first refusal of what its tasks free.
 pub const KEEP_PLACES_LABEL: &str = "mesos.keep_places";
 

@@ -136,17 +136,20 @@ impl Allocator {
         let earmarked = self
             .earmarks
             .withheld_from(Some(&framework.id), agent, &Quantities::new());
-        if let Some(earmarked) = earmarked.filter(|it| !it.is_empty()) {
+        let of_peers = self.kept_by_peers(agent, key, false).unwrap_or_default();
+        let earmarked = earmarked.unwrap_or_default().quantities()
+            + &super::smaller(of_peers, agent.headroom());
+        if !earmarked.is_empty() {
             offered = format!(
                 "{offered}; another framework has claimed {}",
-                earmarked.quantities().to_string().replace(';', ",")
+                earmarked.to_string().replace(';', ",")
             );
         }
         if let Some(entry) = self.roles.entries.get(key.role)
             && let Some(mut offering) = Left::new(agent, None).offering(&entry.role)
         {
             offering.restrict(self.accounts.allowance(&entry.role, &self.free).maximum, 0);
-            if self.leave_kept_quota(&offering, key, 0).is_some() {
+            if self.leave_claimed(&offering, key, None, 0).is_some() {
                 offered += "; another framework has claimed a part of the quota";
             }
         }

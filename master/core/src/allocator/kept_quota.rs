@@ -5,25 +5,39 @@ use std::collections::BTreeMap;
 
 use model::{FrameworkId, Quantities, Role};
 
+use super::branch::Branch;
 use super::messages::Earmark;
 
-/// The sums of all agents' earmarks, by role, and then by urgency and framework.
+/// The sums of all agents' earmarks, by role and holder.
 #[derive(Debug, Clone, Default)]
-pub(super) struct KeptQuota(BTreeMap<Role, BTreeMap<(bool, FrameworkId), Quantities>>);
+pub(super) struct KeptQuota(BTreeMap<Role, BTreeMap<Holder, Quantities>>);
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Holder {
+    is_urgent: bool,
+    framework: FrameworkId,
+    scope: Option<Branch>,
+}
+
+impl Holder {
+    fn of(earmark: &Earmark) -> Self {
+        Self {
+            is_urgent: earmark.is_urgent,
+            framework: earmark.framework_id.clone(),
+            scope: earmark.scope.clone(),
+        }
+    }
+}
 
 impl KeptQuota {
     pub(super) fn add(&mut self, earmark: &Earmark) {
         let sums = self.0.entry(earmark.role.clone()).or_default();
-        *sums
-            .entry((earmark.is_urgent, earmark.framework_id.clone()))
-            .or_default() += &earmark.amounts;
+        *sums.entry(Holder::of(earmark)).or_default() += &earmark.amounts;
     }
 
     pub(super) fn remove(&mut self, earmark: &Earmark) {
         let sums = self.0.entry(earmark.role.clone()).or_default();
-        *sums
-            .entry((earmark.is_urgent, earmark.framework_id.clone()))
-            .or_default() -= &earmark.amounts;
+        *sums.entry(Holder::of(earmark)).or_default() -= &earmark.amounts;
         sums.retain(|_, it| !it.is_empty());
         if sums.is_empty() {
             self.0.remove(&earmark.role);
@@ -45,17 +59,25 @@ impl KeptQuota {
         })
     }
 
-    /// Returns what the earmarks in and below a role keep from a framework. Claimants of equal urgency keep nothing
+    /// Returns what the earmarks in and below `owner` keep from a framework. Claimants of equal urgency keep nothing
     /// from each other, or each might wait for the other.
-    pub(super) fn kept_from(&self, framework: &FrameworkId, role: &str) -> Quantities {
+    pub(super) fn kept_from(
+        &self,
+        role: &Role,
+        framework: &FrameworkId,
+        owner: &str,
+    ) -> Quantities {
         let within = self
             .0
             .iter()
-            .filter(|(it, _)| super::quota::lineage(it).any(|it| it == role));
+            .filter(|(it, _)| super::quota::lineage(it).any(|it| it == owner));
         let sums = within.flat_map(|(_, sums)| sums);
-        let own = sums.clone().filter(|((_, id), _)| id == framework);
-        let own_urgency = own.map(|((is_urgent, _), _)| *is_urgent).max();
-        let ahead = sums.filter(|((is_urgent, _), _)| Some(*is_urgent) > own_urgency);
+        let own = sums.clone().filter(|(it, _)| it.framework == *framework);
+        let own_urgency = own.map(|(it, _)| it.is_urgent).max();
+        let is_within = |scope: &Branch| scope.contains(role, framework);
+        let ahead = sums.filter(|(it, _)| {
+            Some(it.is_urgent) > own_urgency && it.scope.as_ref().is_none_or(is_within)
+        });
         ahead.fold(Quantities::new(), |sum, (_, it)| sum + it)
     }
 }

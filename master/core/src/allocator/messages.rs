@@ -10,6 +10,7 @@ use std::time::Duration;
 use messages::v1;
 use model::{AgentId, FrameworkId, Quantities, Resources, Role};
 
+use super::branch::Branch;
 use super::facts::{AgentFacts, FrameworkFacts};
 use super::quota::Quota;
 
@@ -236,6 +237,17 @@ pub struct Earmark {
     pub amounts: Quantities,
     /// Whether it is a kept place or an urgent claim. These get quota before the claims of fair shares.
     pub is_urgent: bool,
+    /// The frameworks from which the amounts are kept, unless these are all. The earmark then gives no first turn, so
+    /// it takes nothing from the share of another branch.
+    pub scope: Option<Branch>,
+}
+
+impl Earmark {
+    /// Returns whether a framework in a role must leave the amounts.
+    pub(crate) fn binds(&self, role: &Role, framework: &FrameworkId) -> bool {
+        let is_within = |scope: &Branch| scope.contains(role, framework);
+        self.framework_id != *framework && self.scope.as_ref().is_none_or(is_within)
+    }
 }
 
 /// The urgent claims of a framework, which give it the first turn on all agents. Replaces the previous ones.

@@ -13,6 +13,7 @@
 //! consistent. Time and randomness are passed as arguments.
 
 mod agents;
+mod branch;
 mod config;
 mod earmarks;
 mod explain;
@@ -41,6 +42,7 @@ use std::time::Duration;
 use model::{AgentId, FrameworkId, Quantities, Resources, Role};
 use thiserror::Error;
 
+pub use branch::Branch;
 pub use config::{Config, MinAllocatable, parse_min_allocatable};
 pub use explain::{AgentExplanation, Explanation, Holder, RoleExplanation};
 pub use facts::{AgentCapabilities, AgentFacts, FactsError, FrameworkCapabilities, FrameworkFacts};

@@ -4,6 +4,7 @@
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
+use extensions::hosted::seal_in;
 use model::{Quantities, Role};
 
 use super::config::Config;
@@ -83,10 +84,11 @@ impl Roles {
         slot
     }
 
-    /// Adds an inactive framework to a role.
+    /// Adds an inactive framework to a role. The confined frameworks of one person are below one node.
     pub(super) fn add_framework(&mut self, key: ClientKey, id: &str) -> Option<NodeId> {
         let entry = self.entries.get_mut(key.role)?;
-        Some(entry.frameworks.tree_mut().add([id], key.framework))
+        let path = seal_in(id).into_iter().chain([id]);
+        Some(entry.frameworks.tree_mut().add(path, key.framework))
     }
 
     /// Removes a framework from a role. Removes the role too if it has no other framework.

@@ -37,6 +37,8 @@ pub(super) enum Precedence {
     Place,
     Urgent,
     Fair,
+    /// A fair share with a scope, which only some frameworks must respect.
+    Scoped,
 }
 
 /// The holds of each agent that has any, in their order.
@@ -53,6 +55,9 @@ impl Hold {
     pub(super) fn rank(&self) -> (Precedence, Duration) {
         match self.purpose {
             Purpose::Place { .. } => (Precedence::Place, self.since),
+            Purpose::Claim { .. } if self.earmark.scope.is_some() && !self.earmark.is_urgent => {
+                (Precedence::Scoped, self.since)
+            }
             Purpose::Claim { .. } => (Precedence::of_claim(self.earmark.is_urgent), self.since),
         }
     }
@@ -160,7 +165,7 @@ fn earmarks(holds: &[Hold]) -> Vec<Earmark> {
         match all.last_mut() {
             Some(last)
                 if (&last.framework_id, &last.role) == (&earmark.framework_id, &earmark.role)
-                    && last.is_urgent == earmark.is_urgent =>
+                    && (last.is_urgent, &last.scope) == (earmark.is_urgent, &earmark.scope) =>
             {
                 last.amounts += &earmark.amounts
             }

@@ -4,8 +4,10 @@
 
 mod limits;
 mod search;
+mod shares;
 mod statuses;
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -15,11 +17,12 @@ use runtime_core::Env;
 
 use self::limits::Admission;
 use self::search::{Choice, Prospect};
+use self::shares::Shares;
 use super::budget::Budget;
 use super::room::{Room, Survey, Victim, claimable};
 use super::{ClaimHistory, Hold, Purpose};
 use crate::agents::Agent;
-use crate::allocator::{Earmark, smaller};
+use crate::allocator::{Branch, Earmark, smaller};
 use crate::frameworks::Framework;
 use crate::master::Master;
 use crate::offers::Offer;
@@ -44,7 +47,8 @@ const MAX_EXAMINED: usize = 4 * MAX_CLAIMS;
 pub(crate) struct Decisions {
     pub(crate) holds: BTreeMap<AgentId, Vec<Hold>>,
     pub(crate) rescinded: BTreeSet<OfferId>,
-    pub(crate) victims: Vec<(FrameworkId, TaskId)>,
+    /// The tasks to preempt, each with words for the task that gets its room.
+    pub(crate) victims: Vec<(FrameworkId, TaskId, String)>,
     /// The least needs of the urgent claims that hold room, by role.
     pub(crate) urgent_needs: BTreeMap<Role, Quantities>,
     pub(crate) statuses: BTreeMap<String, ClaimStatus>,
@@ -62,6 +66,7 @@ pub(crate) struct Planner<'a> {
     quotas: BTreeMap<&'a Role, Room<'a>>,
     /// The places that are kept for the framework. Its claims should take them over.
     places: Vec<(&'a AgentId, &'a Hold)>,
+    shares: OnceCell<Shares>,
     /// Sum of the holds so far.
     held: Quantities,
     holds_left: usize,
@@ -115,6 +120,7 @@ impl<'a> Planner<'a> {
                 .filter(|it| it.1.is_place_of(framework.id()))
                 .take(MAX_CLAIMS)
                 .collect(),
+            shares: OnceCell::new(),
             held: Quantities::new(),
             holds_left: MAX_CLAIMS,
             decisions: Decisions::default(),
@@ -262,9 +268,9 @@ impl<'a> Planner<'a> {
                 room.count_as_ending(task);
             }
             if request.history.since + PREEMPTION_DELAY <= self.now {
-                self.decisions
-                    .victims
-                    .push((task.framework().clone(), task.id().clone()));
+                let claimant = self.name_for_victim(request, task);
+                let victim = (task.framework().clone(), task.id().clone(), claimant);
+                self.decisions.victims.push(victim);
             }
         }
     }
@@ -273,6 +279,7 @@ impl<'a> Planner<'a> {
         let (claim, since, agent) = (request.claim, request.history.since, choice.agent);
         let prospect = choice.prospect.max(allowed.prospect());
         let is_waiting = prospect.state() == ClaimState::Waiting;
+        let scope = self.scope(request, choice, allowed);
         if prospect == Prospect::Preempting {
             self.preempt(request, &choice.victims);
             self.preempt_for_quota(request);
@@ -287,7 +294,7 @@ impl<'a> Planner<'a> {
         let wanted = plan.taken.clone() + &plan.awaited;
         let is_due = !(claim.urgent && claim.deferred);
         let is_ready = is_due && prospect == Prospect::Ready;
-        self.rescind_offers(agent, &claim.role, wanted, is_ready);
+        self.rescind_offers(agent, &claim.role, wanted, is_ready, scope.as_ref());
         if claim.urgent && is_due {
             let least = self
                 .decisions
@@ -311,6 +318,7 @@ impl<'a> Planner<'a> {
                 role: claim.role.clone(),
                 amounts: claim.needs.clone(),
                 is_urgent: claim.urgent,
+                scope,
             },
             purpose: Purpose::Claim {
                 name: request.name.to_owned(),
@@ -327,6 +335,41 @@ impl<'a> Planner<'a> {
         self.holds_left -= 1;
     }
 
+    /// Returns the frameworks from which a hold keeps its room, unless these are all.
+    fn scope(
+        &self,
+        request: &Request<'a>,
+        choice: &Choice<'a>,
+        allowed: &Admission<'a>,
+    ) -> Option<Branch> {
+        let (claim, agent) = (request.claim, choice.agent);
+        let among_donors = |room: Option<&Room<'a>>, collected: &Quantities| {
+            let donors = self.donors(claim, room?, collected);
+            self.scope_among(claim, donors.map(|it| it.0))
+        };
+        let shortage = allowed.shortage.as_ref();
+        // A claim that waits for its quota leaves the agent to other roles. An urgent one must be able to get it back.
+        if let Some(shortage) = shortage.filter(|it| it.prospect == Prospect::AfterBatches) {
+            let role = Branch::Role(shortage.role.clone());
+            if claim.urgent {
+                return self.master.config.preemption.then_some(role);
+            }
+            return among_donors(self.quotas.get(shortage.role), &Quantities::new()).or(Some(role));
+        }
+        match choice.prospect {
+            _ if claim.urgent => None,
+            Prospect::AfterBatches => {
+                let room = self.agents.get(agent.id())?.rooms.get(&claim.role);
+                among_donors(room, &choice.collected)
+            }
+            // Room that has only just become free may be on its way to another branch.
+            _ if request.held.get(agent.id()) == Some(&None) => {
+                self.former_hold(request, agent)?.earmark.scope.clone()
+            }
+            _ => None,
+        }
+    }
+
     /// Rescinds the idle offers that have a part of the wanted amounts. A task that is ready may also need a certain
     /// port or disk, so all of them make way for it.
     fn rescind_offers(
@@ -335,9 +378,11 @@ impl<'a> Planner<'a> {
         role: &Role,
         wanted: Quantities,
         is_ready: bool,
+        scope: Option<&Branch>,
     ) {
         let offers: Vec<_> = self
             .idle_offers(agent)
+            .filter(|it| scope.is_none_or(|scope| scope.contains(it.role(), it.framework())))
             .map(|it| (it.id(), claimable(it.resources(), role)))
             .collect();
         if offers.is_empty() {

@@ -35,7 +35,7 @@ pub(super) struct Room<'a> {
     pub(super) of_batches: BTreeMap<&'a FrameworkId, Quantities>,
     /// The amounts of other frameworks' tasks, which may never end. Frameworks that keep their places are left out.
     pub(super) of_others: Quantities,
-    /// The tasks that may be killed, those with the least work first.
+    /// The tasks that may be killed, the best victims first.
     preemptible: Vec<Victim<'a>>,
 }
 
@@ -45,6 +45,8 @@ pub(super) struct Victim<'a> {
     amounts: Quantities,
     /// The work that a kill loses: its seconds so far, times its fraction of the room.
     pub(super) work: f64,
+    /// Whether it repeats a task that was preempted.
+    pub(super) was_preempted: bool,
 }
 
 /// Returns the amounts of the resources that a role can claim.
@@ -106,7 +108,7 @@ impl<'a> Room<'a> {
                 );
             }
         }
-        room.preemptible.sort_by(|a, b| a.work.total_cmp(&b.work));
+        room.sort_victims();
         room
     }
 
@@ -139,8 +141,15 @@ impl<'a> Room<'a> {
                 }
             }
         }
-        room.preemptible.sort_by(|a, b| a.work.total_cmp(&b.work));
+        room.sort_victims();
         room
+    }
+
+    /// Puts the tasks with the least work first. A repeated one comes last, or it would always be the youngest.
+    fn sort_victims(&mut self) {
+        self.preemptible.sort_by(|a, b| {
+            (a.was_preempted.cmp(&b.was_preempted)).then(a.work.total_cmp(&b.work))
+        });
     }
 
     fn add(
@@ -170,6 +179,7 @@ impl<'a> Room<'a> {
                     task,
                     amounts,
                     work,
+                    was_preempted: task.repeats_preempted(),
                 });
             }
         } else {

@@ -139,22 +139,28 @@ impl Master {
         for offer in &decisions.rescinded {
             self.rescind(turn, offer);
         }
-        for (framework, task) in &decisions.victims {
+        for (framework, task, claimant) in decisions.victims {
             info!(%task, %framework, claimant = %id, "preempting a task");
-            self.preempt(turn, framework, task);
+            self.preempt(turn, &framework, &task, claimant);
         }
     }
 
-    fn preempt(&mut self, turn: &mut Turn<'_, '_>, framework: &FrameworkId, id: &TaskId) {
+    fn preempt(
+        &mut self,
+        turn: &mut Turn<'_, '_>,
+        framework: &FrameworkId,
+        id: &TaskId,
+        claimant: String,
+    ) {
         if let Some(task) = self
             .frameworks
             .get_mut(framework)
             .and_then(|it| it.task_mut(id))
         {
-            task.mark_preempted();
+            let policy = task.mark_preempted(claimant, self.config.max_preemption_grace);
             let agent = task.agent().clone();
             self.metrics_mut().preemptions += 1;
-            self.kill_at(turn, framework, id, &agent, None);
+            self.kill_at(turn, framework, id, &agent, policy);
         }
     }
 

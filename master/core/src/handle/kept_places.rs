@@ -48,6 +48,7 @@ impl Master {
                 role: role.clone(),
                 amounts,
                 is_urgent: true,
+                scope: None,
             };
             self.keep(turn, agent, earmark, Some(task.clone()), PLACE_TIME);
         }
@@ -73,6 +74,7 @@ impl Master {
                 role: Role::any(),
                 amounts: it.per_new_agent.clone(),
                 is_urgent: true,
+                scope: None,
             })
             .collect();
         for earmark in earmarks {
@@ -103,6 +105,7 @@ impl Master {
                 amounts: free.filter(|it| is_claimable(it, &role)).quantities(),
                 role,
                 is_urgent: true,
+                scope: None,
             };
             self.keep(turn, id, earmark, None, PLACE_TIME);
         }

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use messages::internal::StatusUpdateMessage;
 use messages::v1::TaskState;
-use messages::v1::task_status::Reason;
 use model::ids::{AgentId, FrameworkId, TaskId};
 use model::task_state::TaskStateExt as _;
 use runtime_core::Pid;
@@ -85,9 +84,7 @@ impl Master {
                 return false;
             }
             if task.is_preemption(&status, was_killed) {
-                status.set_reason(Reason::ContainerPreempted);
-                status.message =
-                    Some("Preempted: a more urgent task needs its resources".to_owned());
+                task.explain_preemption(&mut status);
             }
             // Needed even if the framework is disconnected: when it returns, the agent continues
             // with this update.

@@ -1,16 +1,31 @@
 //! Tells a preemption from other kills. To agents and executors, both are the same.
 
+use std::sync::Arc;
+use std::time::Duration;
+
 use messages::v1::task_status::Reason;
-use messages::v1::{TaskState, TaskStatus};
-use model::claims::{PREEMPTIBLE_LABEL, has_label};
+use messages::v1::{DurationInfo, KillPolicy, Label, TaskState, TaskStatus};
+use model::claims::{PREEMPTED_FOR_LABEL, PREEMPTIBLE_LABEL, REPEATED_LABEL, has_label};
 
 use super::Task;
 
+/// Stands for a claimant that the victim may not see, or that this master doesn't know.
+pub(crate) const URGENT_TASK: &str = "a more urgent task";
+
+/// The details of a preemption by this master.
+#[derive(Debug)]
+pub(super) struct Preemption {
+    /// Words for the task that gets the room.
+    claimant: String,
+    /// The grace period, if that is less than the task has asked for.
+    shortened_grace: Option<Duration>,
+}
+
 /// Whether a master has killed a task for a claim.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(super) enum Preempted {
     No,
-    Yes,
+    Yes(Arc<Preemption>),
     /// An agent has reported the task, so an earlier master may have.
     Unknown,
 }
@@ -21,8 +36,43 @@ impl Task {
         has_label(self.details.labels.as_ref(), PREEMPTIBLE_LABEL)
     }
 
-    pub(crate) fn mark_preempted(&mut self) {
-        self.preempted = Preempted::Yes;
+    pub(crate) fn repeats_preempted(&self) -> bool {
+        has_label(self.details.labels.as_ref(), REPEATED_LABEL)
+    }
+
+    /// Notes a preemption. Returns the policy for its kill, if the task asks for more than `max_grace`.
+    pub(crate) fn mark_preempted(
+        &mut self,
+        claimant: String,
+        max_grace: Option<Duration>,
+    ) -> Option<KillPolicy> {
+        let nanoseconds = |it: Duration| i64::try_from(it.as_nanos()).unwrap_or(i64::MAX);
+        let own = self.details.kill_policy.and_then(|it| it.grace_period);
+        let own = own.map_or(0, |it| it.nanoseconds);
+        let shortened_grace = max_grace.filter(|it| nanoseconds(*it) < own);
+        self.preempted = Preempted::Yes(Arc::new(Preemption {
+            claimant,
+            shortened_grace,
+        }));
+        let nanoseconds = nanoseconds(shortened_grace?);
+        let grace_period = Some(DurationInfo { nanoseconds });
+        Some(KillPolicy { grace_period })
+    }
+
+    /// Adds the reason and the claimant to a status that reports the task's preemption.
+    pub(crate) fn explain_preemption(&self, status: &mut TaskStatus) {
+        let (claimant, grace) = match &self.preempted {
+            Preempted::Yes(it) => (it.claimant.as_str(), it.shortened_grace),
+            Preempted::No | Preempted::Unknown => (URGENT_TASK, None),
+        };
+        let grace = grace.map(|it| format!(". The cluster limits the grace period to {it:?}"));
+        let grace = grace.unwrap_or_default();
+        status.set_reason(Reason::ContainerPreempted);
+        status.message = Some(format!("Preempted: {claimant} needs its resources{grace}"));
+        status.labels.get_or_insert_default().labels.push(Label {
+            key: PREEMPTED_FOR_LABEL.to_owned(),
+            value: Some(claimant.to_owned()),
+        });
     }
 
     /// Returns whether a status reports the task's preemption. `was_killed` tells whether this master has sent a kill.
@@ -39,7 +89,7 @@ impl Task {
         status.state() == TaskState::TaskKilled
             && match self.preempted {
                 Preempted::No => false,
-                Preempted::Yes => true,
+                Preempted::Yes(_) => true,
                 Preempted::Unknown => self.is_preemptible() && !has_cause(),
             }
     }

@@ -341,7 +341,17 @@ impl World {
         agent: &AgentId,
         resources: &str,
     ) -> v1::Offer {
-        let role = Role::any();
+        self.offer_in(Role::any(), framework, agent, resources)
+    }
+
+    /// The same for another role than `*`.
+    pub(crate) fn offer_in(
+        &mut self,
+        role: Role,
+        framework: &FrameworkId,
+        agent: &AgentId,
+        resources: &str,
+    ) -> v1::Offer {
         let resources = resources_of(resources).allocated(&role);
         let offered = Offered {
             framework_id: framework.clone(),

@@ -1,8 +1,8 @@
 //! The tree of a sorter's clients, with their allocations and whether they may get offers.
 //!
 //! Clients are leaves. A role is an inner node, and has a leaf named [`OWN`] for its own
-//! frameworks, which competes with the role's children. In the sorter of a role's frameworks, all
-//! leaves are children of the root.
+//! frameworks, which competes with the role's children. In the sorter of a role's frameworks, the
+//! only inner nodes are the members of teams.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -235,3 +235,21 @@ fn random_sorters_offer_to_all_frameworks() {
         "{counts:?}"
     );
 }
+
+#[test]
+fn a_member_gets_one_share_for_all_her_frameworks() {
+    let id = |person, number| format!("m-{}-{number}", extensions::hosted::seal(&[person; 32]));
+    let mut cluster = Cluster::new();
+    for number in 0..7 {
+        cluster.add_framework(&id(1, number), &["teams/lab"]);
+    }
+    cluster.add_framework(&id(2, 7), &["teams/lab"]);
+    for number in 0..8 {
+        cluster.add_agent(&format!("s{number}"), "cpus:1");
+    }
+    let offers = cluster.run();
+    let of_second = offers
+        .iter()
+        .filter(|it| it.framework_id.as_str() == id(2, 7));
+    assert_eq!((offers.len(), of_second.count()), (8, 4));
+}

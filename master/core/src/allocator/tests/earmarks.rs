@@ -8,6 +8,7 @@ fn earmark(cluster: &mut Cluster, agent: &str, list: &[(&str, &str)]) {
         role: role(name),
         amounts: amounts(text),
         is_urgent: true,
+        scope: None,
     };
     let (agent_id, earmarks) = (agent.into(), list.iter().map(earmark).collect());
     cluster.tell(UpdateEarmarks { agent_id, earmarks });
@@ -83,6 +84,7 @@ fn an_earmark_keeps_its_quota_from_less_urgent_frameworks_on_all_agents() {
                 role: role("team"),
                 amounts: amounts("cpus:1"),
                 is_urgent: name == "web",
+                scope: None,
             });
             cluster.tell(UpdateEarmarks {
                 agent_id: "away".into(),
@@ -111,4 +113,24 @@ fn a_guarantee_leaves_the_earmarks_of_its_own_role() {
     earmark(&mut cluster, "s", &[("web", "cpus:1")]);
     cluster.add_agent("s", "cpus:1");
     cluster.no_offer();
+}
+
+#[test]
+fn an_earmark_with_a_scope_binds_only_the_frameworks_in_it() {
+    let mut cluster = Cluster::new();
+    let earmarks = vec![Earmark {
+        framework_id: "large".into(),
+        role: role("lab"),
+        amounts: amounts("cpus:3"),
+        is_urgent: false,
+        scope: Some(Branch::Role(role("lab"))),
+    }];
+    let agent_id = "s".into();
+    cluster.tell(UpdateEarmarks { agent_id, earmarks });
+    cluster.add_agent("s", "cpus:4");
+    cluster.add_framework("small", &["lab"]);
+    assert_eq!(cluster.run(), [offered("small", "lab", "s", "cpus:1")]);
+    cluster.add_framework("large", &["lab"]);
+    cluster.add_framework("other", &["shop"]);
+    assert_eq!(cluster.run(), [offered("other", "shop", "s", "cpus:3")]);
 }

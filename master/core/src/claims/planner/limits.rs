@@ -70,7 +70,9 @@ impl<'a> Planner<'a> {
         let Some(room) = self.quotas.get(role) else {
             return Ok(None);
         };
-        let rest = self.missing_after_batches(claim, room, excess.clone() - &room.ending);
+        let collected = Quantities::new();
+        let donors = self.donors(claim, room, &collected);
+        let rest = donors.fold(excess.clone() - &room.ending, |rest, (_, it)| rest - it);
         if let Some((name, limit)) = limits.iter().find(|(name, _)| !rest.get(name).is_zero()) {
             let message = format!("the quota of role '{role}' limits {name} to {limit}");
             return Err(ClaimStatus::new(ClaimState::OverQuota, message));
@@ -102,7 +104,7 @@ impl<'a> Planner<'a> {
         }
         let all = self.master.holds.iter().map(|(_, it)| &it.earmark);
         let others =
-            all.filter(|it| it.framework_id != *self.framework.id() && it.role.is_within(role));
+            all.filter(|it| it.binds(&claim.role, self.framework.id()) && it.role.is_within(role));
         others.fold(Quantities::new(), |sum, it| sum + &it.amounts)
     }
 

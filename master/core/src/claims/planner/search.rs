@@ -5,7 +5,7 @@ use std::ops::Bound;
 use messages::v1::DomainInfo;
 use messages::v1::framework_info::capability::Type;
 use model::claims::{AgentSet, Claim, ClaimState};
-use model::{AgentId, FrameworkId, Quantities, Role};
+use model::{AgentId, Quantities};
 
 use super::limits::Admission;
 use super::{Planner, Request};
@@ -13,6 +13,7 @@ use crate::agents::Agent;
 use crate::allocator::smaller;
 use crate::claims::holds::Precedence;
 use crate::claims::room::{Room, Victim};
+use crate::claims::{Hold, Purpose};
 
 /// The way in which a task would get its room, the best first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,6 +33,8 @@ pub(super) struct Choice<'a> {
     pub(super) load: u32,
     pub(super) prospect: Prospect,
     pub(super) victims: Vec<Victim<'a>>,
+    /// The part of the task's needs that its former hold there has collected.
+    pub(super) collected: Quantities,
     pub(super) rank: Rank<'a>,
 }
 
@@ -42,6 +45,8 @@ pub(super) struct Rank<'a> {
     crowding: u32,
     /// Whether further tasks must be killed for quota, beside the victims on this agent.
     needs_more_victims: bool,
+    /// Whether a victim has been preempted before.
+    repeats_preemption: bool,
     /// A claim that waits for tasks stays on its agent, or it would lose what it has collected.
     is_move: bool,
     /// The work of the victims, or else the fraction of the needs that is missing, in thousandths.
@@ -143,6 +148,11 @@ impl<'a> Planner<'a> {
             .then(|| room.victims(&missing, roles, &self.budget))
             .flatten();
         let is_held = request.held.contains_key(agent.id());
+        let collected = if is_held && load == 0 {
+            smaller(claim.needs.clone(), &room.unused)
+        } else {
+            Quantities::new()
+        };
         let prospect = if unused.contains(&wanted) {
             // Free room is a matter of fair shares, unless the claim has collected it or an offer or a limit blocks it.
             (claim.urgent
@@ -158,6 +168,7 @@ impl<'a> Planner<'a> {
             self.prospect_of_waiting(
                 claim,
                 room,
+                &collected,
                 add_to_needed(&wanted, &plan.awaited) - &unused - &room.ending,
             )?
         };
@@ -170,6 +181,7 @@ impl<'a> Planner<'a> {
             needs_more_victims: shortage
                 .zip(victims.as_ref())
                 .is_some_and(|(it, victims)| !it.is_ended_by(victims)),
+            repeats_preemption: victims.iter().flatten().any(|it| it.was_preempted),
             is_move: !is_held && prospect != Prospect::Preempting,
             cost: (1000.0 * work.unwrap_or_else(|| missing.largest_fraction_of(&claim.needs)))
                 as u64,
@@ -180,67 +192,45 @@ impl<'a> Planner<'a> {
             load,
             prospect,
             victims: victims.unwrap_or_default(),
+            collected,
             rank,
         })
     }
 
     /// Returns the sum of the other frameworks' holds on an agent that come before a claim.
     fn held_for_others(&self, request: &Request<'_>, agent: &Agent) -> Quantities {
-        let own = (
-            Precedence::of_claim(request.claim.urgent),
-            request.history.since,
-        );
+        let (claim, id) = (request.claim, self.framework.id());
+        let new = (Precedence::of_claim(claim.urgent), request.history.since);
+        let own = self.former_hold(request, agent).map_or(new, Hold::rank);
         let holds = self.master.holds.on(agent.id()).iter();
-        let ahead =
-            holds.filter(|it| it.earmark.framework_id != *self.framework.id() && it.rank() <= own);
+        let ahead = holds.filter(|it| it.earmark.binds(&claim.role, id) && it.rank() <= own);
         ahead.fold(Quantities::new(), |sum, it| sum + &it.earmark.amounts)
+    }
+
+    /// Returns a claim's first hold on an agent, from the plan before this one.
+    pub(super) fn former_hold(&self, request: &Request<'_>, agent: &Agent) -> Option<&'a Hold> {
+        let mut holds = self.master.holds.on(agent.id()).iter();
+        holds.find(|it| {
+            it.earmark.framework_id == *self.framework.id()
+                && matches!(&it.purpose, Purpose::Claim { name, .. } if name == request.name)
+        })
     }
 
     /// Returns whose running tasks have the missing amounts, if the claim may wait for them.
     fn prospect_of_waiting(
         &self,
         claim: &Claim,
-        room: &Room<'_>,
+        room: &Room<'a>,
+        collected: &Quantities,
         missing: Quantities,
     ) -> Option<Prospect> {
-        match self.missing_after_batches(claim, room, missing) {
+        let donors = self.donors(claim, room, collected);
+        match donors.fold(missing, |rest, (_, it)| rest - it) {
             rest if rest.is_empty() => Some(Prospect::AfterBatches),
             rest => {
                 (claim.urgent && room.of_others.contains(&rest)).then_some(Prospect::AfterOthers)
             }
         }
-    }
-
-    /// Returns what is still missing when the batches that a claim may wait for have left a room.
-    pub(super) fn missing_after_batches(
-        &self,
-        claim: &Claim,
-        room: &Room<'_>,
-        missing: Quantities,
-    ) -> Quantities {
-        let batches = room.of_batches.iter();
-        let batches =
-            batches.filter(|(id, _)| claim.urgent || self.is_poorer(claim, id, &room.total));
-        batches.fold(missing, |rest, (_, it)| rest - it)
-    }
-
-    /// Returns whether the framework has nothing, or even with a further task no greater share than another one.
-    /// Shares are weighted, and their dominant resource is that of a room with the amounts `total`.
-    fn is_poorer(&self, claim: &Claim, other: &FrameworkId, total: &Quantities) -> bool {
-        let share = |amounts: Quantities, role: Option<&Role>| {
-            let weight = role.and_then(|it| self.master.weights.get(it));
-            amounts.largest_fraction_of(total) / weight.unwrap_or(&1.0)
-        };
-        // The holds so far may all come from that framework.
-        let own = self.framework.used().scalar_quantities() + &self.held;
-        let other = self.master.frameworks.get(other);
-        let rest = other.map(|it| {
-            share(
-                it.used().scalar_quantities() - &self.held,
-                it.roles().first(),
-            )
-        });
-        own.is_empty() || Some(share(own + &claim.needs, Some(&claim.role))) <= rest
     }
 }
 

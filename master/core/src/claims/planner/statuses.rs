@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use model::FrameworkId;
 use model::claims::{ClaimState, ClaimStatus};
+use model::{FrameworkId, Role, teams};
 
 use super::limits::{Admission, Shortage};
 use super::search::{Choice, Prospect};
@@ -13,6 +13,8 @@ use crate::claims::keeps_places;
 use crate::claims::room::claimable;
 use crate::confinement::acting_principal;
 use crate::frameworks::Framework;
+use crate::task::{Task, URGENT_TASK};
+use crate::visibility::Viewer;
 
 /// Maximum number of frameworks that a message names, and of characters in each name.
 const MAX_NAMES: usize = 3;
@@ -96,10 +98,18 @@ impl Planner<'_> {
                 ClaimState::NeverFits,
                 format!("the master has found no suitable agent with {needs} for role '{role}'"),
             ),
-            Some(_) if !request.claim.urgent => (
-                ClaimState::NoRoom,
-                "no batch with a greater share is in its way".to_owned(),
-            ),
+            Some(agent) if agent.used().is_empty() && !request.claim.urgent => {
+                let message = format!("{} is free, and fair shares decide", agent.hostname());
+                (ClaimState::NoRoom, message)
+            }
+            Some(agent) if !request.claim.urgent => {
+                let names = self.names(agent.used().keys());
+                let message = format!(
+                    "no batch with a greater share is in its way; tasks of {names} run on {}",
+                    agent.hostname()
+                );
+                (ClaimState::NoRoom, message)
+            }
             Some(agent) => {
                 let names = self.names(agent.used().keys());
                 (
@@ -113,26 +123,51 @@ impl Planner<'_> {
         ClaimStatus::new(state, message)
     }
 
-    /// Lists those of some frameworks that the claimant may see.
+    /// Lists some frameworks, as far as the claimant may see them.
     fn names<'b>(&self, ids: impl Iterator<Item = &'b FrameworkId>) -> String {
         let principal = acting_principal(self.framework.info());
         let viewer = self.master.viewer(principal.as_deref());
-        let infos = ids
-            .filter_map(|it| self.master.frameworks.get(it))
-            .map(|it| it.info());
-        let names: BTreeSet<_> = infos
-            .filter(|it| viewer.sees_framework(it))
-            .map(|it| &it.name)
-            .collect();
-        let shown: Vec<_> = names
-            .iter()
-            .take(MAX_NAMES)
-            .map(|it| format!("'{}'", format!("{it:.MAX_NAME_CHARS$}").escape_debug()))
-            .collect();
+        let name = |framework: &Framework| {
+            if viewer.sees_framework(framework.info()) {
+                return Some(quoted(&framework.info().name));
+            }
+            team(viewer, framework.roles().first()?)
+        };
+        let frameworks = ids.filter_map(|it| self.master.frameworks.get(it));
+        let names: BTreeSet<_> = frameworks.filter_map(|it| name(it)).collect();
+        let shown: Vec<_> = names.into_iter().take(MAX_NAMES).collect();
         if shown.is_empty() {
             "other frameworks".to_owned()
         } else {
             shown.join(" and ")
         }
     }
+
+    /// Names the task of a claim, as far as the framework of its victim may see it.
+    pub(super) fn name_for_victim(&self, request: &Request<'_>, victim: &Task) -> String {
+        let framework = self.master.frameworks.get(victim.framework());
+        let principal = framework.and_then(|it| acting_principal(it.info()));
+        let (viewer, role) = (
+            self.master.viewer(principal.as_deref()),
+            &request.claim.role,
+        );
+        if viewer.sees_role(role) && viewer.sees_framework(self.framework.info()) {
+            return quoted(request.name);
+        }
+        team(viewer, role).map_or_else(|| URGENT_TASK.to_owned(), |it| format!("a task of {it}"))
+    }
+}
+
+/// Names the team that has a role, if any does.
+fn team(viewer: Viewer<'_>, role: &Role) -> Option<String> {
+    let name = teams::of_role(role.as_str())?;
+    Some(if viewer.sees_role(role) {
+        format!("team {}", quoted(name))
+    } else {
+        "another team".to_owned()
+    })
+}
+
+fn quoted(name: &str) -> String {
+    format!("'{}'", format!("{name:.MAX_NAME_CHARS$}").escape_debug())
 }

@@ -1,4 +1,5 @@
 mod quota;
+mod teams;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,22 +59,34 @@ impl Shared {
             role: Some("services".to_owned()),
             ..framework_info()
         });
-        for (name, cpus) in tasks {
-            let resources = format!("cpus:{cpus};mem:32");
-            let task = v1::TaskInfo {
-                resources: resources_of(&resources).to_proto(),
-                labels: labels(PREEMPTIBLE_LABEL).filter(|_| *name != "fixed"),
-                ..task_info(name, &agent)
-            };
-            let offer = world.offer(&batch, &agent, &resources);
-            world.accept(&batch, &[&offer], vec![launch(vec![task])]);
-        }
-        Self {
+        let mut shared = Self {
             world,
             agent,
             batch,
             services,
+        };
+        for (name, cpus) in tasks {
+            shared.launch(name, *cpus, |_| {});
         }
+        shared
+    }
+
+    /// Gives the batch a further preemptible task.
+    fn launch(&mut self, name: &str, cpus: u32, edit: impl FnOnce(&mut v1::TaskInfo)) {
+        let resources = format!("cpus:{cpus};mem:32");
+        let mut task = v1::TaskInfo {
+            resources: resources_of(&resources).to_proto(),
+            ..task_info(name, &self.agent)
+        };
+        edit(&mut task);
+        if name != "fixed" {
+            make_preemptible(&mut task);
+        }
+        let batch = self.world.master.frameworks.get(&self.batch).unwrap();
+        let role = batch.roles().first().unwrap().clone();
+        let offer = (self.world).offer_in(role, &self.batch, &self.agent, &resources);
+        let operations = vec![launch(vec![task])];
+        self.world.accept(&self.batch, &[&offer], operations);
     }
 
     /// Sends claims once a second. Returns the last report, and all effects.
@@ -179,8 +192,42 @@ fn the_task_with_the_least_work_is_killed_and_told_why() {
     );
     shared.world.now += Duration::from_secs(2000);
     assert_eq!(killed(&shared.claim(&urgent(1.0), 3).1), ["b"]);
-    assert_eq!(shared.end("b").reason(), Reason::ContainerPreempted);
+    let status = shared.end("b");
+    assert_eq!(status.reason(), Reason::ContainerPreempted);
+    assert_eq!(status.message(), "Preempted: 'web' needs its resources");
     assert_eq!(shared.end("a").reason, None);
+}
+
+#[test]
+fn a_task_that_repeats_a_preempted_one_is_chosen_last() {
+    for (cpus, victims) in [(2.0, &["b"][..]), (4.0, &["a", "b"])] {
+        let mut shared = Shared::new(&[]);
+        shared.launch("a", 2, |task| task.labels = labels(REPEATED_LABEL));
+        shared.launch("b", 2, |_| {});
+        assert_eq!(killed(&shared.claim(&urgent(cpus), 3).1), victims);
+    }
+}
+
+#[test]
+fn a_victim_gets_its_grace_period_up_to_the_limit() {
+    let policy = |seconds: i64| {
+        let nanoseconds = seconds * 1_000_000_000;
+        let grace_period = Some(v1::DurationInfo { nanoseconds });
+        Some(v1::KillPolicy { grace_period })
+    };
+    for (asked, imposed) in [(60, None), (600, policy(60))] {
+        let mut shared = Shared::new(&[]);
+        shared.world.master.config.max_preemption_grace = Some(Duration::from_secs(60));
+        shared.launch("a", 4, |task| task.kill_policy = policy(asked));
+        let (_, effects) = shared.claim(&urgent(1.0), 3);
+        let kill = to_agents(&effects).into_iter().find_map(|it| match it {
+            MasterToAgent::KillTask(kill) => Some(kill.kill_policy),
+            _ => None,
+        });
+        assert_eq!(kill, Some(imposed));
+        let is_told = shared.end("a").message().ends_with("grace period to 60s");
+        assert_eq!(is_told, imposed.is_some());
+    }
 }
 
 #[test]
