@@ -20,6 +20,9 @@ pub use crate::teams::{PROXY_USER, TASK_USER};
 use crate::token::fingerprint;
 use crate::{defaults, list, protocol, users, zookeeper};
 
+/// The free space that tasks and uploads leave on each machine.
+const DISK_RESERVE: &str = "2GB";
+
 /// The daemons' work directory.
 pub const WORK_DIR: &str = "/var/lib/mesos";
 /// The scheduler's work directory.
@@ -149,11 +152,17 @@ pub fn recommended(machine: &Machine) -> Vec<File> {
     if machine.is_server() && machine.has(defaults::PREEMPTION) {
         files.push(flag("master", "preemption", "true"));
     }
+    if machine.is_server() && machine.has(defaults::PREEMPTION_GRACE) {
+        files.push(flag("master", "max_preemption_grace", "1mins"));
+    }
     if machine.is_server() && machine.has(defaults::IDLE_OFFERS) {
         files.push(flag("master", "idle_offer_timeout", "10secs"));
     }
     if machine.runs_agent && machine.has(defaults::DISK_RESERVE) {
-        files.push(flag("agent", "disk_reserve", "2GB"));
+        files.push(flag("agent", "disk_reserve", DISK_RESERVE));
+        // Uploads are on the agent's disk.
+        let of_scheduler = flag("scheduler", "disk_reserve", DISK_RESERVE);
+        files.extend(machine.is_server().then_some(of_scheduler));
     }
     files.extend(zookeeper::configuration(machine));
     files

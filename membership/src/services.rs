@@ -53,10 +53,13 @@ impl Service {
 
     /// Returns the daemons that must restart when a default is adopted.
     pub(crate) fn readers_of(default: &str) -> &'static [Self] {
-        if [defaults::PREEMPTION.name, defaults::IDLE_OFFERS.name].contains(&default) {
+        let of_master = [
+            defaults::PREEMPTION,
+            defaults::PREEMPTION_GRACE,
+            defaults::IDLE_OFFERS,
+        ];
+        if of_master.iter().any(|it| it.name == default) {
             &[Self::Master]
-        } else if default == defaults::DISK_RESERVE.name {
-            &[Self::Agent]
         } else {
             &[Self::Scheduler, Self::Agent]
         }

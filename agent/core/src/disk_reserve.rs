@@ -14,6 +14,7 @@ mod tests;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+pub use extensions::disk::reserve_bytes;
 use model::ids::ContainerId;
 
 use crate::limits::{
@@ -21,8 +22,6 @@ use crate::limits::{
     MIN_SPACE_CHECK_INTERVAL,
 };
 
-/// The reserve is at most the size of the disk divided by this.
-const DISK_PER_RESERVE: u64 = 10;
 /// The ballast is at most the reserve divided by this.
 const RESERVE_PER_BALLAST: u64 = 4;
 /// Number of steps in which the ballast is released. A task that takes the first one gives itself away.
@@ -105,11 +104,6 @@ pub(crate) struct DiskReserve {
     baseline: Option<Baseline>,
     /// Set while containers are measured: whether the cleanup had ended when that began.
     measuring: Option<bool>,
-}
-
-/// Returns the size of the reserve on a disk of `total` bytes. `wanted` is `--disk_reserve`.
-pub fn reserve_bytes(wanted: u64, total: u64) -> u64 {
-    wanted.min(total / DISK_PER_RESERVE)
 }
 
 // === impl DiskSpace ===

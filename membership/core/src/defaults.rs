@@ -34,6 +34,11 @@ pub const PREEMPTION: NewDefault = NewDefault {
     name: "preemption",
     effect: "Commands of `mesos run` make way for services and jobs, and then run again.",
 };
+/// A batch can't keep a service waiting for long by its grace period.
+pub const PREEMPTION_GRACE: NewDefault = NewDefault {
+    name: "preemption-grace",
+    effect: "A preempted task has at most a minute to end, even if it asks for more.",
+};
 /// Unused offers return to the pool.
 pub const IDLE_OFFERS: NewDefault = NewDefault {
     name: "idle-offers",
@@ -46,13 +51,14 @@ pub const DISK_RESERVE: NewDefault = NewDefault {
 };
 
 /// All defaults of this release.
-pub const ALL: [NewDefault; 6] = [
+pub const ALL: [NewDefault; 7] = [
     PROXY_USER,
     SCHEDULER_PORT,
     TASK_HOMES,
     PREEMPTION,
     IDLE_OFFERS,
     DISK_RESERVE,
+    PREEMPTION_GRACE,
 ];
 
 /// Returns the defaults of a new cluster.

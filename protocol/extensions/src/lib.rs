@@ -11,11 +11,13 @@
 //! | [`declarations`] | an executor | the `VOLUME` and `EXPOSE` of a running task's image |
 //! | [`session`] | `mesos exec` | a user of the image |
 //! | [`results`] | both | the sandboxes that agents keep for detached batches |
+//! | [`disk`] | neither | the size of the reserve, on which both must agree |
 //! | [`hosted`] | the scheduler | the request that the master confine a team's batches, and their owners |
 //!
 //! Frameworks use further extensions, which are in `model`. Private networks and volumes have crates of their own.
 
 pub mod declarations;
+pub mod disk;
 pub mod hosted;
 pub mod image_settings;
 pub mod images;

@@ -226,7 +226,8 @@ fn start_uploads(
             })
         }),
     };
-    let store = uploads::UploadStore::new(settings, Box::new(uploads::Folder::within(work_dir)));
+    let disk = uploads::Folder::within(work_dir).with_reserve(options.disk_reserve_bytes);
+    let store = uploads::UploadStore::new(settings, Box::new(disk));
     let store =
         store.map_err(|error| format!("can't read {}/uploads: {error}", work_dir.display()))?;
     node.spawn(::uploads::STORE, store, Placement::OwnThread)?;

@@ -99,6 +99,11 @@ const FLAGS: &[Flag] = &[
     )
     .secret(Secret::Credentials),
     Flag::bytes(
+        "disk_reserve",
+        "The --disk_reserve of an agent that shares the disk of --work_dir. Uploads leave\n\
+         that much more free.",
+    ),
+    Flag::bytes(
         "max_group_uploads_size",
         "Maximum size of the uploads of a team, or of another top-level group.",
     )
@@ -207,6 +212,7 @@ pub struct Options {
     /// The stores of uploads: those of the flag, and after the start those in use.
     pub(super) upload_servers: Vec<SocketAddr>,
     pub(super) max_group_upload_bytes: u64,
+    pub(super) disk_reserve_bytes: u64,
     /// Whether to start with an empty state without asking the master.
     pub(super) is_fresh_start: bool,
     master: MasterLocator,
@@ -288,6 +294,9 @@ impl Options {
             keys,
             upload_servers: upload_servers(flags)?,
             max_group_upload_bytes: flags.get::<Bytes>("max_group_uploads_size")?.get(),
+            disk_reserve_bytes: flags
+                .get::<Option<Bytes>>("disk_reserve")?
+                .map_or(0, Bytes::get),
             is_fresh_start: flags.get("fresh_start")?,
             master,
             public_url: page_url(flags, "public_url")?,

@@ -5,6 +5,7 @@ use std::io::{self, ErrorKind, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, FileExt as _};
 use std::path::{Path, PathBuf};
 
+use extensions::disk::reserve_bytes;
 use model::uploads::{ArchiveId, MAX_PART_BYTES, Upload};
 use tracing::warn;
 use uploads::Hashing;
@@ -32,13 +33,15 @@ pub trait Disk: Send {
     /// Removes an upload, whether it is complete or not.
     fn remove(&self, upload: &Upload) -> io::Result<()>;
 
-    /// Returns the free space.
+    /// Returns the free space, without the machine's reserve.
     fn free_bytes(&self) -> io::Result<u64>;
 }
 
 /// Uploads as the files `uploads/v1/GROUP/HASH-BYTES`. Folders appear with their first upload.
 pub struct Folder {
     parent: PathBuf,
+    /// `--disk_reserve`.
+    reserve_bytes: u64,
 }
 
 impl Folder {
@@ -47,7 +50,15 @@ impl Folder {
         // The parent of a bare file name is empty.
         Self {
             parent: Path::new(".").join(parent),
+            reserve_bytes: 0,
         }
+    }
+
+    /// Leaves the space that an agent on this disk keeps free with the same `--disk_reserve`.
+    #[must_use]
+    pub const fn with_reserve(mut self, bytes: u64) -> Self {
+        self.reserve_bytes = bytes;
+        self
     }
 
     fn root(&self) -> PathBuf {
@@ -137,7 +148,9 @@ impl Disk for Folder {
         let root = self.root();
         let existing = root.ancestors().find(|it| it.exists()).unwrap_or(&root);
         let disk = rustix::fs::statvfs(existing)?;
-        Ok(disk.f_bavail.saturating_mul(disk.f_frsize))
+        let bytes = |blocks: u64| blocks.saturating_mul(disk.f_frsize);
+        let reserve = reserve_bytes(self.reserve_bytes, bytes(disk.f_blocks));
+        Ok(bytes(disk.f_bavail).saturating_sub(reserve))
     }
 }
 

@@ -18,7 +18,7 @@ const MAX_UPLOADS: usize = 50_000;
 /// Maximum number of a group's uploads.
 const MAX_GROUP_UPLOADS: usize = 5_000;
 
-/// Space that uploads leave free for the daemons' state.
+/// Space that uploads leave free beside the machine's reserve, so that tasks can still start there.
 const MIN_FREE_BYTES: u64 = 512 << 20;
 
 /// Number of rounds without a part after which an incomplete upload is removed.
@@ -43,7 +43,8 @@ pub enum PutError {
     StoreFull,
     /// The disk has too little space.
     #[error(
-        "the upload would leave less than {} free in the scheduler's --work_dir",
+        "the upload would leave less than {} free in the scheduler's --work_dir, beside --disk_reserve. Free \
+         space on that server",
         Bytes::new(MIN_FREE_BYTES)
     )]
     DiskFull,
@@ -311,6 +312,16 @@ mod tests {
             holdings.add_part(&upload, offset, part).unwrap();
         }
         assert_eq!(open().read(&upload, 1).unwrap(), b"bcd");
+    }
+
+    #[test]
+    fn the_reserve_is_no_free_space() {
+        let folder = tempfile::tempdir().unwrap();
+        let free = |reserve| {
+            let disk = Folder::within(folder.path()).with_reserve(reserve);
+            disk.free_bytes().unwrap()
+        };
+        assert!(free(u64::MAX) < free(0));
     }
 
     #[test]
