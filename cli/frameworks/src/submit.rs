@@ -275,7 +275,7 @@ mod tests {
     /// A new flag must take effect in the scheduler, or be reported.
     #[test]
     fn each_flag_reaches_the_scheduler_or_is_reported() {
-        let effective = "array at_most attempts collect commands cpus detach each_line env file image keep master max_failures mem name \
+        let effective = "array at_most attempts collect commands cpus detach each_line env file grace image keep master max_failures mem name \
                          preemptible principal quiet resources role script secret share_executors shell timeout unreachable_timeout user workdir";
         let lists = REFUSED_FLAGS
             .iter()

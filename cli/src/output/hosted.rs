@@ -91,6 +91,10 @@ pub(crate) async fn details(batch: &Hosted<'_>) -> Result<String, Box<dyn Error>
     for (title, value) in [
         ("Command", Some(status.command.clone())),
         ("Resources", Some(status.resources.text().to_owned())),
+        (
+            "Preempted",
+            status.preemptions.as_ref().map(ToString::to_string),
+        ),
         ("Folder", status.workdir.clone()),
         ("Submitted", Some(time(status.created) + &owner)),
         ("Ended", status.ended.map(time)),

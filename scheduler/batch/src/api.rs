@@ -174,6 +174,17 @@ pub enum Stop {
     StartsNowhere,
 }
 
+/// The runs of a batch that the master has killed for more urgent tasks.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Preemptions {
+    /// Their number.
+    pub runs: u64,
+    /// The time for which they have run together.
+    pub lost_millis: u64,
+    /// The master's words for the task that the latest one made way for. A failover of the scheduler clears it.
+    pub latest_for: Option<String>,
+}
+
 /// A batch as a whole.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct BatchStatus {
@@ -197,6 +208,9 @@ pub struct BatchStatus {
     pub wait: Option<Wait>,
     /// Set once no further commands start, although some have no result.
     pub stop: Option<Stop>,
+    /// Set once a run was preempted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub preemptions: Option<Preemptions>,
     /// The time of its submission.
     pub created: Timestamp,
     /// The time at which its last command ended. A retry clears it.
@@ -347,6 +361,15 @@ impl fmt::Display for Wait {
                     .try_for_each(|it| write!(f, ": {}", it.message))
             }
         }
+    }
+}
+
+impl fmt::Display for Preemptions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (runs, seconds) = (self.runs, self.lost_millis / 1000);
+        write!(f, "{runs}, with {seconds} s of work lost")?;
+        let mut latest = self.latest_for.iter();
+        latest.try_for_each(|it| write!(f, ". The latest made way for {it}"))
     }
 }
 

@@ -25,7 +25,7 @@ use self::launch::Launch;
 pub use self::list::{ListError, OtherCommands};
 use self::maintenance::Maintenance;
 pub use self::report::Hints;
-use crate::api::{Stop, Wait};
+use crate::api::{Preemptions, Stop, Wait};
 use crate::batch_log::Record;
 use crate::definition::Settings;
 use crate::ended::{Cause, Circumstances, Ended};
@@ -78,6 +78,9 @@ pub struct Commands {
     /// Indexes of the commands whose results [`Self::take_results`] has not returned.
     #[serde(skip)]
     unrecorded: Vec<usize>,
+    /// The sums of all commands.
+    #[serde(skip)]
+    preemptions: Preemptions,
     #[serde(skip)]
     agents: Agents,
     #[serde(skip)]
@@ -159,6 +162,11 @@ impl Commands {
             failed: self.failed,
             running: tasks.len(),
         }
+    }
+
+    /// Returns its preemptions, if there were any.
+    pub(crate) fn preemptions(&self) -> Option<&Preemptions> {
+        Some(&self.preemptions).filter(|it| it.runs > 0)
     }
 
     /// Returns whether every command has succeeded.
@@ -350,15 +358,20 @@ impl Commands {
         } else if self.phase != Phase::Loading {
             self.judge_agent(task, &end, cause, now);
         }
-        let attempts = self.attempts;
+        let (attempts, mut lost_millis) = (self.attempts, None);
         self.settle(&task.name, |job| {
             job.note_run(task, details, now);
             if details.is_preempted {
-                job.count_preemption();
+                lost_millis = Some(job.count_preemption());
             } else if !details.lacks_space {
                 job.charge(&end, cause, attempts);
             }
         });
+        if let Some(millis) = lost_millis {
+            let all = &mut self.preemptions;
+            (all.runs, all.lost_millis) = (all.runs + 1, all.lost_millis + millis);
+            all.latest_for.clone_from(&details.preempted_for);
+        }
     }
 
     /// Records the end of a task that its host has killed. It costs nothing.

@@ -33,6 +33,9 @@ pub struct Settings {
     pub timeout: Option<Duration>,
     /// Whether the master must not kill a command for a service or job.
     pub forbids_preemption: bool,
+    /// The time between SIGTERM and SIGKILL, unless it is the executor's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub grace: Option<Duration>,
     /// The shell that runs the commands, unless that is `/bin/sh`.
     pub shell: Option<String>,
     /// The Docker image in which they run.

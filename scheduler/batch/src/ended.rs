@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use messages::v1::task_status::{Reason, Source};
 use messages::v1::{TaskState, TaskStatus};
+use model::claims::PREEMPTED_FOR_LABEL;
 use serde::{Deserialize, Serialize};
 
 /// Maximum time to wait for an agent's update after an [end without details](is_end_without_details).
@@ -55,6 +56,9 @@ pub struct Circumstances {
     /// Whether the master has killed it for a more urgent task.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_preempted: bool,
+    /// The master's words for that task.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) preempted_for: Option<String>,
     /// Whether the agent has refused it for a full disk.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) lacks_space: bool,
@@ -99,6 +103,7 @@ impl Circumstances {
             cause: end.cause(),
             is_out_of_time: false,
             is_preempted: false,
+            preempted_for: None,
             lacks_space: false,
             framework: String::new(),
             executor: None,
@@ -110,11 +115,14 @@ impl Circumstances {
     pub fn of(end: &Ended, status: &TaskStatus, framework: &str) -> Self {
         let executor = status.executor_id.as_ref().map(|id| &id.value);
         let time = status.timestamp.map(Duration::try_from_secs_f64);
+        let mut labels = status.labels.iter().flat_map(|it| &it.labels);
+        let claimant = labels.rfind(|it| it.key == PREEMPTED_FOR_LABEL);
         Self {
             cause: foreign_cause(status).unwrap_or(end.cause()),
             is_out_of_time: status.reason() == Reason::MaxCompletionTimeReached,
             is_preempted: status.state() == TaskState::TaskKilled
                 && status.reason() == Reason::ContainerPreempted,
+            preempted_for: claimant.and_then(|it| it.value.clone()),
             // A status has no code for it, so agents use the system's words.
             lacks_space: status.reason() == Reason::ContainerLaunchFailed
                 && status.message().contains("No space left on device"),

@@ -21,7 +21,7 @@ const GROUPS: [(&str, &str); 7] = [
     ("Surroundings", "file env image workdir shell user"),
     (
         "Failures",
-        "attempts preemptible timeout max_failures state retry_failed teardown",
+        "attempts preemptible grace timeout max_failures state retry_failed teardown",
     ),
     (
         "Output",
@@ -54,7 +54,7 @@ With --array, it runs once for each number, which it finds in $MESOS_COMMAND_INP
 
 ";
 
-const SUBMIT_FLAGS: &str = "cpus mem resources timeout attempts preemptible array at_most \
+const SUBMIT_FLAGS: &str = "cpus mem resources timeout attempts preemptible grace array at_most \
                             workdir user env file collect image shell name keep role master";
 
 const SUBMIT_TAIL: &str = "

@@ -148,6 +148,11 @@ pub(super) const FLAGS: &[Flag] = &[
          then runs again, which costs no attempt.",
     )
     .default("true"),
+    Flag::text(
+        "grace",
+        "Time from SIGTERM to SIGKILL when a command is preempted or killed, such as 30s.\n\
+         By default 3s. The cluster may limit it for preemptions.",
+    ),
     Flag::bool(
         "share_executors",
         "Run many commands in one container, which is much faster for short ones. By\n\
@@ -211,6 +216,7 @@ pub(crate) fn read_settings(flags: &Flags, base: &Settings) -> Result<Settings, 
         max_failures: flags.get("max_failures")?,
         timeout: duration(flags, "timeout")?,
         forbids_preemption: !flags.get::<bool>("preemptible")?,
+        grace: duration(flags, "grace")?,
         shell: flags.get("shell")?,
         shares_executors: flags.get("share_executors")?,
         // An image has its own home.

@@ -55,6 +55,10 @@ fn facts(visit: &Visit<'_>, batch: &BatchStatus) -> Vec<(&'static str, String)> 
     };
     let facts = [
         ("Why it waits", batch.wait.as_ref().map(ToString::to_string)),
+        (
+            "Preempted runs",
+            batch.preemptions.as_ref().map(ToString::to_string),
+        ),
         ("Each command", Some(batch.resources.text().to_owned())),
         (
             "Submitted",

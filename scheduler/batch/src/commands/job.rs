@@ -119,10 +119,12 @@ impl Job {
         });
     }
 
-    /// Counts the last run as preempted.
-    pub(crate) fn count_preemption(&mut self) {
+    /// Counts the last run as preempted, and returns its milliseconds.
+    pub(crate) fn count_preemption(&mut self) -> u64 {
+        let millis = self.run.as_ref().map_or(0, |it| it.millis);
         self.preemptions += 1;
-        self.preempted_millis += self.run.as_ref().map_or(0, |it| it.millis);
+        self.preempted_millis += millis;
+        millis
     }
 
     /// Counts the end of a task as a success, a free repeat or a failed attempt.

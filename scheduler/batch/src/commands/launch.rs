@@ -1,10 +1,12 @@
 //! Makes the task of a command.
 
+use std::time::Duration;
+
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use messages::v1::command_info::Uri;
 use messages::v1::environment::Variable;
-use messages::v1::{DurationInfo, Environment, Label, TaskInfo, TaskState};
-use model::claims::make_preemptible;
+use messages::v1::{DurationInfo, Environment, KillPolicy, Label, TaskInfo, TaskState};
+use model::claims::{REPEATED_LABEL, make_preemptible};
 use model::image_container::{any_container, mesos_container};
 use model::image_rules::{ImageRules, USER_LABEL};
 use model::sandbox::{SHARE_EXECUTOR_LABEL, TASK_FILES_URI};
@@ -124,14 +126,21 @@ impl Launch {
             }
             ImageRules::Docker.mark(task);
         }
-        task.max_completion_time = settings.timeout.map(|time| DurationInfo {
+        let duration = |time: Duration| DurationInfo {
             nanoseconds: time.as_nanos().try_into().unwrap_or(i64::MAX),
+        };
+        task.max_completion_time = settings.timeout.map(duration);
+        task.kill_policy = settings.grace.map(|time| KillPolicy {
+            grace_period: Some(duration(time)),
         });
         if self.shares_executors && job.may_share() {
             add_label(task, SHARE_EXECUTOR_LABEL, "true");
         }
         if !settings.forbids_preemption {
             make_preemptible(task);
+        }
+        if job.preemptions > 0 {
+            add_label(task, REPEATED_LABEL, "true");
         }
     }
 }

@@ -170,6 +170,8 @@ impl Commands {
         self.unrecorded = done.map(|(index, _)| index).collect();
         self.done = self.unrecorded.len();
         self.failed = self.jobs.iter().filter(|job| job.has_failed()).count();
+        self.preemptions.runs = self.jobs.iter().map(|job| job.preemptions).sum();
+        self.preemptions.lost_millis = self.jobs.iter().map(|job| job.preempted_millis).sum();
         self.phase = Phase::Starting;
     }
 

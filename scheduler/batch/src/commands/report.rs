@@ -66,16 +66,9 @@ impl Commands {
         if repeats > 0 && self.phase != Phase::Refused {
             lines.push(format!("Runs that were repeated at no cost: {repeats}."));
         }
-        let preemptions: u64 = self.jobs.iter().map(|job| job.preemptions).sum();
-        if preemptions > 0 {
-            let seconds = self
-                .jobs
-                .iter()
-                .map(|job| job.preempted_millis)
-                .sum::<u64>()
-                / 1000;
+        if let Some(preemptions) = self.preemptions() {
             lines.push(format!(
-                "Runs that were preempted and repeated: {preemptions}, with {seconds} s of work lost."
+                "Runs that were preempted and repeated: {preemptions}."
             ));
         }
         // The master remembers the later ones.

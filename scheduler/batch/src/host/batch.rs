@@ -11,7 +11,7 @@ use scheduler_core::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use tracing::{info, warn};
 
-use super::pool::QueueEntry;
+use super::queue::QueueEntry;
 use super::records::RANGE_COMMANDS;
 use super::{PoolKey, Usage};
 use crate::api::{BatchId, Stop};
@@ -66,6 +66,8 @@ pub(super) struct Batch {
     pub(super) results: Results,
     /// Its place in the queue of its pool, while commands may start.
     pub(super) queued: Option<QueueEntry>,
+    /// The CPUs of its tasks that this queue has counted for its owner, in thousandths.
+    pub(super) charged_millicpus: u64,
     /// Its entry in the host's `wakes`.
     pub(super) wake: Option<Duration>,
     pub(super) stored_header: Option<Header>,
@@ -153,6 +155,7 @@ impl Batch {
             to_kill: Vec::new(),
             results: Results::default(),
             queued: None,
+            charged_millicpus: 0,
             wake: None,
             stored_header: None,
             unstored_ranges: BTreeSet::new(),

@@ -7,7 +7,7 @@
 //! | --- | --- |
 //! | `requests.rs`, `admission.rs`, `status.rs` | users' requests, the checks of a new batch, and the answers |
 //! | `batch.rs`, `records.rs` | one batch, and its stored form |
-//! | `pool.rs` | the framework of a role, and its queue |
+//! | `pool.rs`, `queue.rs` | the framework of a role, and the order of its batches |
 //! | `offers.rs`, `room.rs` | launches, and room for a batch whose commands are larger than the others' |
 //! | `updates.rs`, `deferred.rs` | the ends of tasks, and tasks that the state doesn't know |
 //! | `agents.rs` | the list of agents, and the results that they keep |
@@ -20,6 +20,7 @@ mod deferred;
 mod interface;
 mod offers;
 mod pool;
+mod queue;
 mod records;
 mod recovery;
 mod requests;

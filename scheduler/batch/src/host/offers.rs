@@ -1,7 +1,6 @@
 //! Launches the commands of a pool on its offers, one at a time for the batch that is first in the queue.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound::{Excluded, Unbounded};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use actors::scheduler_driver::Room;
@@ -11,7 +10,6 @@ use model::Quantities;
 
 use super::agents::Agents;
 use super::batch::Batch;
-use super::pool::{Pool, Rank};
 use super::room::Hold;
 use super::{Call, Effect, Host, PoolKey};
 use crate::{Needs, Run};
@@ -75,18 +73,11 @@ impl Host {
                 Quantities::new()
             },
         };
-        // The next batch of each class. One that launches goes back into the queue, with a higher rank.
-        let head = |(class, ranks): (&String, &BTreeSet<Rank>)| {
-            let rank = *ranks.first()?;
-            let batch = self.batches.get(&rank.id)?;
-            round
-                .may_fit(&batch.header.needs)
-                .then(|| (rank, class.clone()))
-        };
-        let mut heads: BTreeMap<_, _> = pool.queue.iter().filter_map(head).collect();
+        let needs = |id| self.batches.get(&id).map(|it| &it.header.needs);
+        let mut turns = (pool.queue).turns(|id| needs(id).is_some_and(|it| round.may_fit(it)));
         let mut launched = BTreeSet::new();
         while !round.is_full()
-            && let Some((rank, class)) = heads.pop_first()
+            && let Some((rank, line)) = turns.take(&pool.queue)
             && let Some(batch) = self.batches.get_mut(&rank.id)
         {
             match round.serve(batch, &self.config.name, self.now) {
@@ -97,7 +88,7 @@ impl Host {
                 Turn::Passed => {}
                 Turn::NoRoom => continue,
             }
-            heads.extend(pool.after(&class, rank).map(|next| (next, class)));
+            turns.resume(&pool.queue, line, rank);
         }
         if round.is_full() {
             pool.revive_by(self.now);
@@ -117,16 +108,6 @@ impl Host {
             ));
         }
         self.touched.extend(launched);
-    }
-}
-
-impl Pool {
-    fn after(&self, class: &str, rank: Rank) -> Option<Rank> {
-        self.queue
-            .get(class)?
-            .range((Excluded(rank), Unbounded))
-            .next()
-            .copied()
     }
 }
 

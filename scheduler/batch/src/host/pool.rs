@@ -6,10 +6,10 @@ use std::time::Duration;
 use extensions::hosted;
 use model::claims::{ClaimReport, Claims};
 use model::{AgentId, FrameworkId, TaskId};
-use scheduler_core::Timestamp;
 use tracing::{info, warn};
 
 use super::batch::Batch;
+use super::queue::{Line, Queue, QueueEntry, Rank};
 use super::room::Hold;
 use super::{Call, Effect, FrameworkEvent, Host, PoolKey, Usage, records};
 use crate::api::{BatchId, Wait};
@@ -29,24 +29,6 @@ const REFUSAL_DELAY: Duration = Duration::from_secs(10);
 /// Time after which the framework of a pool without batches is removed.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The order of a queue: the batch with the fewest running commands comes first, and of those the oldest.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Rank {
-    pub(super) running: usize,
-    pub(super) created: Timestamp,
-    pub(super) id: BatchId,
-}
-
-/// A batch's entry in the queue.
-#[derive(Debug, Clone)]
-pub(super) struct QueueEntry {
-    /// The text of its needs.
-    pub(super) class: String,
-    pub(super) rank: Rank,
-    /// The time since which it has had this rank.
-    pub(super) since: Duration,
-}
-
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Connection {
     /// It subscribes at this time. Its batches wait for this reason.
@@ -60,8 +42,7 @@ pub(super) struct Pool {
     pub(super) framework: Option<FrameworkId>,
     pub(super) connection: Connection,
     pub(super) usage: Usage,
-    /// The batches that want to launch, by their needs. If the first of a class doesn't fit, none does.
-    pub(super) queue: BTreeMap<String, BTreeSet<Rank>>,
+    pub(super) queue: Queue,
     /// The batches that have tasks.
     pub(super) running: BTreeSet<BatchId>,
     /// The batches whose agents fail, and that need to know of the others.
@@ -87,7 +68,7 @@ impl Pool {
             framework,
             connection: Connection::Closed(now, Wait::NoMaster),
             usage: Usage::default(),
-            queue: BTreeMap::new(),
+            queue: Queue::default(),
             running: BTreeSet::new(),
             stuck: BTreeSet::new(),
             is_suppressed: false,
@@ -113,7 +94,9 @@ impl Pool {
 
     pub(super) fn remove(&mut self, batch: &Batch, now: Duration) {
         self.usage = self.usage.minus(batch.usage);
-        self.dequeue(batch.queued.as_ref());
+        self.queue.remove(batch.queued.as_ref());
+        self.queue
+            .charge(&batch.header.owner, batch.charged_millicpus, 0);
         self.running.remove(&batch.id);
         self.stuck.remove(&batch.id);
         batch
@@ -124,29 +107,32 @@ impl Pool {
 
     /// Brings its lists up to date with a batch that has changed.
     pub(super) fn sync_batch(&mut self, batch: &mut Batch, now: Duration) {
-        let class = batch.header.needs.text();
+        let line = Line {
+            class: batch.header.needs.text().to_owned(),
+            owner: batch.header.owner.clone(),
+        };
+        let cpus = batch.header.needs.resources().scalar("cpus").to_f64();
+        let millicpus = (1000.0 * cpus * batch.tasks.len() as f64) as u64;
+        let charged = std::mem::replace(&mut batch.charged_millicpus, millicpus);
+        self.queue.charge(&line.owner, charged, millicpus);
         let rank = Rank {
             running: batch.tasks.len(),
             created: batch.header.created,
             id: batch.id,
         };
-        let is_new_class = !self.queue.contains_key(class);
+        let is_new_line = !self.queue.has_line(&line);
         let former = batch.queued.take();
-        self.dequeue(former.as_ref());
+        self.queue.remove(former.as_ref());
         if batch.wanted() > 0 {
             // Offers that another batch has declined may suit this one.
-            if batch.commands.take_need_of_offers() || is_new_class || former.is_none() {
+            if batch.commands.take_need_of_offers() || is_new_line || former.is_none() {
                 self.revive_by(now + REOFFER_TIMEOUT);
             }
             let since = former
                 .filter(|it| it.rank == rank)
                 .map_or(now, |it| it.since);
-            self.queue.entry(class.to_owned()).or_default().insert(rank);
-            batch.queued = Some(QueueEntry {
-                class: class.to_owned(),
-                rank,
-                since,
-            });
+            self.queue
+                .insert(batch.queued.insert(QueueEntry { line, rank, since }));
         }
         let is_stuck = batch.queued.is_some() && batch.commands.needs_agents(&batch.tasks);
         for (list, is_in) in [
@@ -161,17 +147,6 @@ impl Pool {
         }
         for (task, agent) in batch.to_kill.drain(..) {
             self.kill(task, agent);
-        }
-    }
-
-    fn dequeue(&mut self, entry: Option<&QueueEntry>) {
-        if let Some(QueueEntry { class, rank, .. }) = entry
-            && let Some(ranks) = self.queue.get_mut(class)
-        {
-            ranks.remove(rank);
-            if ranks.is_empty() {
-                self.queue.remove(class);
-            }
         }
     }
 

@@ -3,7 +3,7 @@
 //! A claim collects a pool's fair share from other frameworks. Within the pool, small commands would take each part
 //! that becomes free. So the pool holds one agent, and a part of its quota, for the oldest batch that can't start.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use messages::v1::Offer;
@@ -13,7 +13,7 @@ use model::{Quantities, Role};
 use super::Call;
 use super::agents::Agents;
 use super::batch::Batch;
-use super::pool::{Pool, Rank};
+use super::pool::Pool;
 use crate::Needs;
 use crate::api::BatchId;
 
@@ -73,13 +73,10 @@ impl Pool {
         used
     }
 
-    /// Returns the first batch of each class, in the order of the queue.
-    fn heads(&self) -> BTreeSet<Rank> {
-        self.queue
-            .values()
-            .filter_map(BTreeSet::first)
-            .copied()
-            .collect()
+    /// Iterates over the next batch of each of the first classes.
+    fn heads<'a>(&self, batches: &'a Batches) -> impl Iterator<Item = &'a Batch> + use<'a> {
+        let heads = self.queue.heads().into_iter().take(MAX_CLAIMS);
+        heads.filter_map(|it| batches.get(&it))
     }
 
     /// Ends the hold once its batch has started, or no longer wants to.
@@ -110,12 +107,8 @@ impl Pool {
                     .as_ref()
                     .is_some_and(|it| it.since + HOLD_DELAY <= now)
         };
-        let heads = self
-            .heads()
-            .into_iter()
-            .take(MAX_CLAIMS)
-            .filter_map(|it| batches.get(&it.id));
-        let mut starving = heads.filter(starves).filter(|_| self.queue.len() > 1);
+        let heads = self.heads(batches).filter(starves);
+        let mut starving = heads.filter(|_| self.queue.has_several_classes());
         let hold = starving.find_map(|it| self.hold_for(it, role, batches, agents));
         if std::mem::replace(&mut self.hold, hold) != self.hold {
             self.revive_by(now);
@@ -157,21 +150,10 @@ impl Pool {
     /// Claims room for the first classes of the queue. Returns the call if that changes the claims.
     pub(super) fn renew_claims(&mut self, role: &Role, batches: &Batches) -> Option<Call> {
         let mut claims = Claims::default();
-        for head in self
-            .heads()
-            .iter()
-            .take(MAX_CLAIMS)
-            .filter_map(|it| batches.get(&it.id))
-        {
+        for head in self.heads(batches) {
             let (needs, class) = (head.header.needs.resources(), head.header.needs.text());
-            let ranks = self
-                .queue
-                .get(class)
-                .into_iter()
-                .flatten()
-                .take(MAX_CLAIMED);
-            let wanted: usize = ranks
-                .filter_map(|it| batches.get(&it.id))
+            let wanted: usize = (self.queue.batches_of(class).take(MAX_CLAIMED))
+                .filter_map(|it| batches.get(&it))
                 .map(Batch::wanted)
                 .sum();
             let mut claim = Claim::new(role.clone(), needs.quantities());

@@ -42,6 +42,7 @@ impl Host {
             stop: header
                 .stop
                 .filter(|_| counts.cancelled + counts.running > 0),
+            preemptions: batch.commands.preemptions().cloned(),
             created: header.created,
             ended: header.ended,
             expires: batch.expiry().map(Timestamp::from),
@@ -92,8 +93,8 @@ impl Host {
             let place = batch.queued.as_ref()?;
             Some(Wait::Room {
                 is_queued: batch.tasks.is_empty()
-                    && pool.queue.get(&place.class)?.first() != Some(&place.rank),
-                claim: pool.report.claims.get(&place.class).cloned(),
+                    && pool.queue.first_of(&place.line.class) != Some(batch.id),
+                claim: pool.report.claims.get(&place.line.class).cloned(),
             })
         })
     }

@@ -6,6 +6,7 @@ use extensions::results::{Holdings, Review};
 use messages::v1::master::response::{GetAgents, get_agents};
 use messages::v1::task_status::Reason;
 use messages::v1::{self, Offer, TaskInfo, TaskState};
+use model::claims::{PREEMPTED_FOR_LABEL, REPEATED_LABEL, has_label};
 use model::{Resources, Role};
 
 use super::*;
@@ -589,4 +590,48 @@ fn ten_times_the_commands_or_batches_cause_ten_times_the_work() {
             "{small:?} {large:?}"
         );
     }
+}
+
+#[test]
+fn a_person_gets_one_share_for_all_her_batches() {
+    let mut site = Site::start(Records::new());
+    for (id, owner) in (0..).zip(["ann", "ann", "ann", "ann", "bob"]) {
+        let rights = Box::new(scheduler_core::access::Rights {
+            principal: Some(owner.to_owned()),
+            ..Default::default()
+        });
+        let request = Request::Submit(Box::new(submission(id, 9, 1)));
+        site.input(Input::Request(0, request, rights));
+    }
+    site.subscribe();
+    let tasks = site.offer(4);
+    assert_eq!(names(&tasks), "b0-1 b4-1 b1-1 b4-2");
+    site.end(&tasks[1..2], TaskState::TaskFinished);
+    assert_eq!(names(&site.offer(1)), "b4-3");
+}
+
+#[test]
+fn the_status_tells_of_a_preemption_and_the_next_run_is_marked() {
+    let mut site = Site::with(&[(1, 1)]);
+    let is_marked = |task: &TaskInfo| has_label(task.labels.as_ref(), REPEATED_LABEL);
+    let first = site.offer(1);
+    site.wait(Duration::from_secs(7));
+    let labels = vec![v1::Label {
+        key: PREEMPTED_FOR_LABEL.to_owned(),
+        value: Some("'report'".to_owned()),
+    }];
+    let status = TaskStatus {
+        state: TaskState::TaskKilled.into(),
+        reason: Some(Reason::ContainerPreempted.into()),
+        labels: Some(v1::Labels { labels }),
+        ..Default::default()
+    };
+    site.update(&first, status);
+    assert_eq!(
+        site.status(0).preemptions.unwrap().to_string(),
+        "1, with 7 s of work lost. The latest made way for 'report'"
+    );
+    assert!(!is_marked(&first[0]) && is_marked(&site.offer(1)[0]));
+    let preemptions = Site::start(site.records).status(0).preemptions.unwrap();
+    assert_eq!((preemptions.runs, preemptions.lost_millis), (1, 7000));
 }
