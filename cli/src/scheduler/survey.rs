@@ -1,14 +1,16 @@
-//! The services of all schedulers, for `mesos doctor`.
+//! The services and batches of all schedulers, for `mesos doctor`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use client::cluster::{Cluster, ClusterError};
 use futures_util::future::join_all;
+use scheduler_batch::api::{BatchStatus, Wait};
 use scheduler_formats::status::Status;
 use tokio::time::timeout;
 
 use super::{Scheduler, SchedulerError};
+use crate::batches::hosted;
 
 /// Maximum time for a scheduler's response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
@@ -18,6 +20,8 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
 pub(crate) struct Survey {
     /// Their services and jobs.
     pub(crate) workloads: Vec<Status>,
+    /// The oldest batch that waits for room, of each team in which no command runs.
+    pub(crate) idle_batches: Vec<BatchStatus>,
     /// The reason for each scheduler that has not listed them.
     pub(crate) errors: Vec<String>,
 }
@@ -29,7 +33,10 @@ impl Survey {
         let requests = schedulers
             .iter()
             .map(|it| it.get::<Vec<Status>>("workloads"));
-        let answers = join_all(requests.map(|it| timeout(RESPONSE_TIMEOUT, it))).await;
+        let (answers, idle_batches) = tokio::join!(
+            join_all(requests.map(|it| timeout(RESPONSE_TIMEOUT, it))),
+            idle_batches(&schedulers)
+        );
         // The scheduler that the user has named is asked twice, once without credentials.
         let (mut workloads, mut errors) = (BTreeMap::new(), Vec::new());
         for (scheduler, answer) in schedulers.iter().zip(answers) {
@@ -45,6 +52,24 @@ impl Survey {
             }
         }
         let workloads = workloads.into_values().collect();
-        Ok(Self { workloads, errors })
+        Ok(Self {
+            workloads,
+            idle_batches,
+            errors,
+        })
     }
+}
+
+/// Returns the oldest waiting batch of each team in which no command runs.
+async fn idle_batches(schedulers: &[Scheduler<'_>]) -> Vec<BatchStatus> {
+    let requests = schedulers.iter().map(hosted::list);
+    let answers = join_all(requests.map(|it| timeout(RESPONSE_TIMEOUT, it))).await;
+    // A scheduler that fails here also fails to list its services, which is reported.
+    let all: Vec<_> = answers.into_iter().flatten().flatten().flatten().collect();
+    let running = all.iter().filter(|it| it.counts.running > 0);
+    let mut served: BTreeSet<_> = running.map(|it| it.framework.clone()).collect();
+    let waiting = (all.into_iter()).filter(|it| matches!(it.wait, Some(Wait::Room { .. })));
+    waiting
+        .filter(|it| served.insert(it.framework.clone()))
+        .collect()
 }

@@ -4,6 +4,7 @@
 mod tests;
 
 use std::net::IpAddr;
+use std::time::Duration;
 
 use master_core::views::Absence;
 use model::release::sort_key;
@@ -21,6 +22,8 @@ use crate::output::some_of;
 
 /// Difference between two clocks from which they are reported.
 const MAX_CLOCK_SKEW_SECS: f64 = 2.0;
+/// Age of a waiting batch from which its team counts as starved, if it runs nothing.
+const STARVED_AFTER: Duration = Duration::from_secs(600);
 const CERTIFICATE_WARN_DAYS: f64 = 30.0;
 const CERTIFICATE_FAIL_DAYS: f64 = 7.0;
 /// Free fraction of a disk. Agents remove all old sandboxes at 10%, by default.
@@ -80,6 +83,7 @@ pub(super) fn all(facts: &Facts) -> Vec<Finding> {
         frameworks,
         schedulers,
         services,
+        teams,
         access,
     ];
     checks.into_iter().flat_map(|check| check(facts)).collect()
@@ -97,7 +101,7 @@ pub(super) fn for_member(facts: &Facts) -> Vec<Finding> {
     let text =
         "Not checked, since your login can't see them: ZooKeeper, certificates, disks and settings";
     others.add(Level::Warn, text, "");
-    [findings, services(facts), others.findings].concat()
+    [findings, services(facts), teams(facts), others.findings].concat()
 }
 
 /// Returns whether all daemons have one release.
@@ -201,6 +205,26 @@ fn services(facts: &Facts) -> Vec<Finding> {
     let advice = "Run it again when `mesos status` works.";
     check.report(Level::Warn, "Not checked", &facts.survey.errors, advice);
     check.or_ok(format!("{count} with all their instances"))
+}
+
+/// Finds the teams whose batches get no room at all.
+fn teams(facts: &Facts) -> Vec<Finding> {
+    let mut check = Check::new("teams");
+    for batch in &facts.survey.idle_batches {
+        let age = facts.time.since(batch.created);
+        if age >= STARVED_AFTER {
+            let (name, age) = (&batch.name, ago(age.as_secs_f64()));
+            let text = format!(
+                "No command of its team runs, and {name} is {age} old: {}",
+                batch.summary()
+            );
+            let advice = format!(
+                "`mesos why {name}` explains it, and `mesos roles` shows who has the room."
+            );
+            check.add(Level::Warn, text, &advice);
+        }
+    }
+    check.findings
 }
 
 /// Returns the daemons for which `fault` has a remark, each with that remark.

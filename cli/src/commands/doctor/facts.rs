@@ -1,7 +1,7 @@
 //! The facts that the checks judge, and their collection.
 
 use std::collections::HashSet;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use client::cluster::{Cluster, ClusterError};
 use client::detector::Standing;
@@ -12,6 +12,7 @@ use messages::v1::master::call::Type;
 use messages::v1::master::response::get_agents::Agent;
 use messages::v1::master::response::get_frameworks::Framework;
 use runtime::{Node, World};
+use scheduler_core::Timestamp;
 use tokio::time::sleep;
 use webui::is_scheduler;
 
@@ -53,6 +54,8 @@ pub(super) struct Facts {
     /// Names of frameworks, with the number of offers that they left unanswered.
     pub(super) hoarders: Vec<(String, usize)>,
     pub(super) survey: Survey,
+    /// The time on this computer.
+    pub(super) time: Timestamp,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -147,6 +150,7 @@ impl Facts {
             absent_schedulers: disconnected(true),
             hoarders: hoarders?,
             survey: survey?,
+            time: SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().into(),
             missing,
         })
     }

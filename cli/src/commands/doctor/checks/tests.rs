@@ -223,3 +223,23 @@ fn all_that_is_behind_the_newest_daemon_is_named() {
         "Warn Behind 1.13.0: master head (1.12.0)\nWarn Behind 1.13.0: proxy old (1.12.0)"
     );
 }
+
+#[test]
+fn a_team_is_starved_once_its_waiting_batch_is_ten_minutes_old() {
+    let counts =
+        json!({"done": 0, "running": 0, "waiting": 3, "failed": 0, "cancelled": 0, "lost": 0});
+    let batch = json!({
+        "id": "0000000000000001", "name": "lab/fit", "command": "fit", "resources": "cpus:1", "state": "waiting",
+        "counts": counts, "wait": {"room": {"is_queued": false}}, "created": 0, "collect": [], "is_collected": false,
+    });
+    let mut facts = cluster(vec![agent(json!({}))]);
+    facts.survey.idle_batches = vec![serde_json::from_value(batch).unwrap()];
+    facts.time = Duration::from_secs(599).into();
+    assert_eq!(faults(&facts), "");
+    facts.time = Duration::from_secs(600).into();
+    let found = faults(&facts);
+    assert!(
+        found.starts_with("Warn No command of its team runs, and lab/fit is 10"),
+        "{found}"
+    );
+}
