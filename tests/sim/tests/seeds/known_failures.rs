@@ -25,6 +25,12 @@ const KNOWN_FAILURES: &[KnownFailure] = &[
         cause: "three batches of long commands below one quota need more than five minutes",
     },
     KnownFailure {
+        test: "scheduler::teams::one",
+        seed: 2,
+        rule: "shares",
+        cause: "one offer has all free room of an agent, and offers of useless leftovers count towards a team's share",
+    },
+    KnownFailure {
         test: "scheduler::project::one",
         seed: 850_223,
         rule: "waits",

@@ -26,6 +26,7 @@ mod rules;
 mod shared;
 mod site;
 mod store;
+mod teams;
 mod truth;
 mod workloads;
 

@@ -10,6 +10,7 @@ mod ports;
 mod project;
 mod resuming;
 mod sharing;
+mod teams;
 
 use std::fmt;
 use std::time::Duration;
@@ -61,6 +62,8 @@ pub struct Plan {
     pub team: Option<usize>,
     /// The other frameworks.
     pub rivals: Vec<Rival>,
+    /// The weight of each team among those.
+    pub weights: Vec<f64>,
     pub batches: Vec<DetachedBatch>,
     /// The number of the first workload that is a [`Part`].
     pub application: Option<usize>,
@@ -143,6 +146,7 @@ impl Plan {
             remedy: None,
             team: None,
             rivals: Vec::new(),
+            weights: Vec::new(),
             batches: Vec::new(),
             application: None,
             has_group_volumes: false,

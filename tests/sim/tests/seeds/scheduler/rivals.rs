@@ -27,11 +27,16 @@ const PREFIX: &str = "rival";
 /// The beginning of the names of detached batches and their tasks.
 pub const DETACHED_PREFIX: &str = "detached";
 
+/// The roles of the teams that compete by batches.
+pub const TEAMS: [&str; 3] = ["teams/lab", "teams/shop", "teams/blog"];
+
 #[derive(Debug, Clone, Copy)]
 pub struct Rival {
     pub manner: Manner,
     /// Whether it has the scheduler's role, and so shares its quota.
     pub shares_quota: bool,
+    /// Its index in [`TEAMS`].
+    pub team: Option<usize>,
     pub task_time: Duration,
     pub starts: Duration,
     /// The time at which its process stands still, as in a laptop, and for how long.
@@ -50,12 +55,18 @@ pub enum Manner {
 
 impl Rival {
     fn role(&self) -> Role {
-        Role::parse(if self.shares_quota { "scheduler" } else { "*" }).expect("this is a role")
+        let without_team = if self.shares_quota { "scheduler" } else { "*" };
+        Role::parse(self.team.map_or(without_team, |it| TEAMS[it])).expect("this is a role")
     }
 }
 
 pub fn host(number: usize) -> String {
     format!("{PREFIX}{number}")
+}
+
+/// Returns the number of the rival that has launched a task.
+pub fn number_of(task: &str) -> Option<usize> {
+    task.strip_prefix(PREFIX)?.split('-').next()?.parse().ok()
 }
 
 pub fn is_rival(task: &str) -> bool {
@@ -94,7 +105,7 @@ async fn compete(name: String, rival: Rival, scene: &Scene) -> turmoil::Result {
     let info = FrameworkInfo {
         user: "sim".to_owned(),
         name: name.clone(),
-        role: rival.shares_quota.then(|| rival.role().to_string()),
+        role: (!rival.role().is_any()).then(|| rival.role().to_string()),
         failover_timeout: Some(1e7),
         checkpoint: Some(true),
         capabilities: vec![Capability {

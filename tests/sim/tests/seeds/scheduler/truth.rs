@@ -14,6 +14,7 @@ use scheduler_core::proxy::PublishedPort;
 
 use super::facts::{Address, Change, Fact, Launch};
 use super::plan::{BACKUP, Part, Plan};
+use super::rivals;
 use super::workloads::{Flaw, Layout, Program, Service};
 use crate::cases::{Case, Cases};
 use crate::events::Event;
@@ -63,6 +64,10 @@ pub struct Truth {
     pub has_clock_stepped: bool,
     /// Time until which the scheduler's role last had a quota.
     pub quota_until: Option<Duration>,
+    /// The CPUs of each team's tasks.
+    pub team_cpus: Vec<f64>,
+    /// The last time at which a rival had a task, or could have had an offer.
+    rivals_until: Option<Duration>,
     /// The first moment of the latest series of disturbances, and the time by which the daemons have recovered.
     disturbance: Option<(Duration, Duration)>,
     pub cases: RefCell<Cases>,
@@ -234,6 +239,8 @@ impl Truth {
             gone: BTreeSet::new(),
             has_clock_stepped: false,
             quota_until: None,
+            team_cpus: vec![0.0; plan.weights.len()],
+            rivals_until: None,
             disturbance: None,
             cases: RefCell::default(),
             plan,
@@ -430,6 +437,11 @@ impl Truth {
         !self.plan.rivals.is_empty() || self.has_had_filler()
     }
 
+    /// The same for the time since `since`. Rivals count only until they have ended.
+    pub fn was_filled_since(&self, since: Duration) -> bool {
+        self.rivals_until >= Some(since) || self.has_had_filler()
+    }
+
     pub fn has_had_filler(&self) -> bool {
         let mut workloads = self.plan.workloads.iter().zip(&self.wishes);
         workloads.any(|(it, wishes)| it.layout() == Some(Layout::Filler) && !wishes.is_empty())
@@ -514,6 +526,23 @@ impl Truth {
         }
         if !snapshot.quotas.is_empty() {
             self.quota_until = Some(now);
+        }
+    }
+
+    /// Notes what the rivals hold.
+    pub fn see_rivals(&mut self, snapshot: &Snapshot) {
+        self.team_cpus.fill(0.0);
+        for framework in snapshot.frameworks.registered().values() {
+            let Some(number) = rivals::number_of(&framework.info().name) else {
+                continue;
+            };
+            let cpus = framework.used().scalar("cpus").to_f64();
+            if framework.is_active() || cpus > 0.0 {
+                self.rivals_until = Some(self.now);
+            }
+            if let Some(team) = self.plan.rivals[number].team {
+                self.team_cpus[team] += cpus;
+            }
         }
     }
 

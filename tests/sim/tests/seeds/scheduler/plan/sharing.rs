@@ -81,6 +81,7 @@ impl Plan {
         Rival {
             manner: choose(rng, &manners),
             shares_quota: false,
+            team: None,
             task_time: Duration::from_secs(seconds),
             starts: Duration::from_secs(choose(rng, &[0, 0, 8])),
             sleep: rng

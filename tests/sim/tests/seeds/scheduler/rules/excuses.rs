@@ -33,6 +33,7 @@ pub const EXCUSES: &[ExcuseCeiling] = &[
     ("restores", "a launch may replace a task that is out of reach", 1.0),
     ("resume", "its command has failed on a broken agent", 0.9),
     ("room", "the daemons were disturbed", 1.0),
+    ("shares", "the daemons were disturbed", 16.5),
     ("spread", "the daemons were disturbed", 0.2),
     ("versions", "a later request may have ended the wait", 0.6),
     ("versions", "a revert may follow a trouble of the service", 0.9),

@@ -23,6 +23,7 @@ mod requests;
 mod restores;
 mod resume;
 mod room;
+mod shares;
 mod spread;
 mod versions;
 mod waits;
@@ -81,6 +82,9 @@ pub const CEILINGS: [Ceiling; 14] = [
 
 /// The same for the rules that only rivals put to the test.
 pub const CEILINGS_WITH_RIVALS: [Ceiling; 2] = [("preemption", 5.0), ("room", 56.0)];
+
+/// The same for the rule of fairness between teams.
+pub const CEILINGS_WITH_TEAMS: [Ceiling; 1] = [("shares", 80.0)];
 
 /// The same for the rule of jobs that resume.
 pub const CEILINGS_WITH_RESUMING: [Ceiling; 1] = [("resume", 2.0)];
@@ -168,6 +172,7 @@ pub struct Rules {
     all: [Box<dyn Rule>;
         CEILINGS.len()
             + CEILINGS_WITH_RIVALS.len()
+            + CEILINGS_WITH_TEAMS.len()
             + CEILINGS_WITH_RESUMING.len()
             + CEILINGS_WITH_BATCHES.len()
             + CEILINGS_WITH_MOVES.len()
@@ -210,6 +215,7 @@ impl Rules {
                 Box::new(names::Names::default()),
                 Box::new(room::Room::default()),
                 Box::new(preemption::Preemption::default()),
+                Box::new(shares::Shares::default()),
                 Box::new(batches::Batches::default()),
             ],
             next_look: Duration::ZERO,
@@ -233,10 +239,10 @@ impl Rules {
         }
         self.next_look = at + LOOK_INTERVAL;
         self.truth.end_excuses();
-        sight
-            .snapshot
-            .into_iter()
-            .for_each(|it| self.truth.see_dropped(it));
+        sight.snapshot.into_iter().for_each(|it| {
+            self.truth.see_dropped(it);
+            self.truth.see_rivals(it);
+        });
         let all = self.all.iter_mut();
         all.filter_map(|it| Some((it.name(), it.look(&self.truth)?)))
             .collect()

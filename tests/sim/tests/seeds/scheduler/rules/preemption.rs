@@ -28,7 +28,7 @@ pub struct Preemption {
     ended_batches: usize,
 }
 
-fn command_of(task: &TaskId) -> String {
+pub(super) fn command_of(task: &TaskId) -> String {
     task.as_str()
         .split('.')
         .next()

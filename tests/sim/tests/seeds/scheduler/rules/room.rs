@@ -79,10 +79,10 @@ impl Spell {
                 "the scheduler's own tasks filled the cluster",
             ),
             (
-                truth
-                    .agents
-                    .iter()
-                    .any(|it| it.drained.is_some() || !it.broken_until.is_zero()),
+                truth.agents.iter().any(|it| {
+                    it.drained.is_some_and(|end| self.since < end + LAG)
+                        || !it.broken_until.is_zero()
+                }),
                 "an agent was drained or broken",
             ),
         ];

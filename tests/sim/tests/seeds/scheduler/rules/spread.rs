@@ -81,7 +81,10 @@ fn check_launch(launch: &Launch, truth: &Truth) -> Option<String> {
             !truth.is_calm_since(truth.horizon()),
             "the daemons were disturbed",
         ),
-        (truth.was_filled(), "the cluster was full"),
+        (
+            truth.was_filled_since(truth.horizon()),
+            "the cluster was full",
+        ),
     ];
     let is_broken = now < truth.agents[agent].broken_until;
     (is_broken && failures >= AVOIDED_AFTER && truth.violates("spread", true, &excuses)).then(
@@ -131,7 +134,7 @@ impl Spread {
             ),
             (has_losses, "a task was lost during the change"),
             (!truth.is_calm_since(since), "the daemons were disturbed"),
-            (truth.was_filled(), "the cluster was full"),
+            (truth.was_filled_since(since), "the cluster was full"),
             (
                 (0..truth.agents.len())
                     .filter(|it| is_good(*it, before.at, truth))
