@@ -73,6 +73,37 @@ fn a_service_preempts_what_it_needs_and_the_batch_still_ends() {
 }
 
 #[test]
+fn a_preempted_command_writes_its_checkpoint_and_its_batch_names_the_service() {
+    let site = site(&["--preemption"]);
+    let folder = site.cluster.folder.path();
+    // Without `--grace`, the command would be killed after three seconds.
+    let command = "[ ! -e saved ] || exit 0; trap 'sleep 5; touch saved; exit 1' TERM; touch began; sleep 1000 & wait";
+    let mut mesos = mesos_at(site.cluster.address);
+    let flags = [
+        "--detach",
+        "--name=fit",
+        "--cpus=3",
+        "--grace=1m",
+        "--workdir=.",
+    ];
+    let submit = mesos
+        .current_dir(folder)
+        .arg("run")
+        .args(flags)
+        .arg(command);
+    assert!(Process::start(submit).wait().success());
+    eventually("the command runs", || folder.join("began").exists());
+    site.deploy(0, &service("cpus: 2"));
+    assert!(folder.join("saved").exists());
+    eventually("the status names the service", || {
+        site.mesos(0, "why fit", "")
+            .contains("The latest made way for 'web'")
+    });
+    site.mesos(0, "remove web", "");
+    site.mesos(0, "wait fit", "");
+}
+
+#[test]
 fn a_crash_loop_preempts_once() {
     let site = site(&["--preemption"]);
     let _batch = fill(&site, &[]);
