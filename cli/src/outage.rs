@@ -57,6 +57,9 @@ fn is_temporary(error: &(dyn Error + 'static)) -> bool {
         Some(SchedulerError::Unauthenticated(_)) => false,
         // A new master lists the scheduler only after a while.
         Some(_) => true,
-        None => error.downcast_ref().is_some_and(ClusterError::is_temporary),
+        None => error.downcast_ref().is_some_and(|it: &ClusterError| {
+            // With 429, a gateway has too many requests of this login.
+            it.is_temporary() || matches!(it, ClusterError::Refused { status: 429, .. })
+        }),
     }
 }

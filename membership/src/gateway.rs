@@ -9,6 +9,7 @@
 //! The gateway has no rights of its own: it shows no certificate, and each daemon checks the client's login.
 
 mod calls;
+mod dials;
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -194,12 +195,14 @@ impl Gateway {
             request,
             authorization,
         };
-        let is_call = address.port() == MASTER_PORT && request.header("mesos-stream-id").is_some();
-        let result = if is_call && request.upload().is_none() {
-            let call = relayed.copy().map_err(|it| relay::failure(&it))?;
-            self.calls
-                .send(&self.client, address.into(), target, call)
-                .await
+        let result = if address.port() == MASTER_PORT && request.upload().is_none() {
+            let copy = relayed.copy().map_err(|it| relay::failure(&it))?;
+            let (node, master) = (&self.client, address.into());
+            if request.header("mesos-stream-id").is_some() {
+                self.calls.send(node, master, target, copy).await
+            } else {
+                self.calls.send_alone(node, master, target, copy).await
+            }
         } else {
             relayed
                 .send_to_any(&[*address.ip()], address.port(), target)

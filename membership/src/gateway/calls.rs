@@ -1,5 +1,5 @@
-//! Passes the calls of frameworks on over connections that stay open. A batch makes two calls for each command, and a
-//! TLS handshake costs more than a short command.
+//! Passes requests on to masters. The calls of frameworks go over connections that stay open: a batch makes two calls for
+//! each command, and a TLS handshake costs more than a short command.
 
 use std::collections::VecDeque;
 use std::error::Error;
@@ -17,6 +17,7 @@ use hyper_util::rt::TokioIo;
 use runtime::Node;
 use tokio::time::timeout;
 
+use super::dials::Dials;
 use crate::relay::{RESPONSE_TIMEOUT, Upstream};
 
 /// Maximum number of unused connections. Beyond it, the oldest is closed.
@@ -27,7 +28,10 @@ const MAX_CONNECTION_AGE: Duration = Duration::from_secs(10);
 
 /// The connections to masters that wait for a call, in the order of their last use. Each call has its own login.
 #[derive(Default)]
-pub(super) struct CallConnections(Mutex<VecDeque<Connection>>);
+pub(super) struct CallConnections {
+    idle: Mutex<VecDeque<Connection>>,
+    dials: Dials,
+}
 
 struct Connection {
     master: SocketAddr,
@@ -46,13 +50,9 @@ impl CallConnections {
     ) -> Result<Upstream, FetchError> {
         let mut connection = match self.take(master) {
             Some(connection) => connection,
-            None => Connection::open(node, master).await.map_err(|error| {
-                FetchError::Unreachable(format!("cannot connect to {master}: {error}"))
-            })?,
+            None => self.open(node, master).await?,
         };
-        let response = connection.send(target, call).await.map_err(|error| {
-            FetchError::Failed(format!("the call to {master} has failed: {error}"))
-        })?;
+        let response = connection.send(target, call).await?;
         // The response to an accepted call has no body.
         if response.is_end_stream() {
             let mut idle = self.idle();
@@ -64,6 +64,24 @@ impl CallConnections {
         Ok(response)
     }
 
+    /// Sends any other request, on a connection of its own.
+    pub(super) async fn send_alone(
+        &self,
+        node: &Node,
+        master: SocketAddr,
+        target: &str,
+        request: Request<Bytes>,
+    ) -> Result<Upstream, FetchError> {
+        self.open(node, master).await?.send(target, request).await
+    }
+
+    async fn open(&self, node: &Node, master: SocketAddr) -> Result<Connection, FetchError> {
+        let opened = self.dials.run(master, Connection::open(node, master)).await;
+        opened.map_err(|error| {
+            FetchError::Unreachable(format!("cannot connect to {master}: {error}"))
+        })
+    }
+
     fn take(&self, master: SocketAddr) -> Option<Connection> {
         let (mut idle, now) = (self.idle(), Instant::now());
         idle.retain(|it| !it.sender.is_closed() && now < it.opened + MAX_CONNECTION_AGE);
@@ -72,7 +90,7 @@ impl CallConnections {
     }
 
     fn idle(&self) -> MutexGuard<'_, VecDeque<Connection>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -88,7 +106,14 @@ impl Connection {
         })
     }
 
-    async fn send(
+    async fn send(&mut self, target: &str, call: Request<Bytes>) -> Result<Upstream, FetchError> {
+        let (master, sent) = (self.master, self.try_send(target, call).await);
+        sent.map_err(|error| {
+            FetchError::Failed(format!("the request to {master} has failed: {error}"))
+        })
+    }
+
+    async fn try_send(
         &mut self,
         target: &str,
         mut call: Request<Bytes>,
