@@ -119,6 +119,12 @@ pub const CASES: &[Case] = &[
         run: share::run,
     },
     Case {
+        name: "share.teams",
+        about: "a team with eight batches, a team with one, and a service",
+        has_reference: false,
+        run: share::run_teams,
+    },
+    Case {
         name: "claims",
         about: "task.rate and allocate with 1,000 open claims, and without",
         has_reference: false,
