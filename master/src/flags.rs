@@ -153,6 +153,9 @@ const FLAGS: &[Flag] = &[
     Flag::bool("team_frameworks", "Let members of teams, and tasks with logins, run frameworks that get no more than\n\
          a team's services. `mesos init` sets it.")
         .default("false"),
+    Flag::bool("team_shares", "Apply default limits to what a team's quota omits, and enforce\n\
+         its limit of disk space. With --preemption, a starved team also preempts.")
+        .default("false"),
     Flag::bool("publish_per_framework_metrics", "Publish separate metrics for each framework.")
         .default("true"),
     Flag::text(

@@ -155,6 +155,9 @@ pub fn recommended(machine: &Machine) -> Vec<File> {
     if machine.is_server() && machine.has(defaults::PREEMPTION_GRACE) {
         files.push(flag("master", "max_preemption_grace", "1mins"));
     }
+    if machine.is_server() && machine.has(defaults::TEAM_SHARES) {
+        files.push(flag("master", "team_shares", "true"));
+    }
     if machine.is_server() && machine.has(defaults::IDLE_OFFERS) {
         files.push(flag("master", "idle_offer_timeout", "10secs"));
     }

@@ -67,7 +67,7 @@ impl SandboxOwner {
     }
 
     /// Returns the stored owner of a sandbox, or else the owner of its folder.
-    pub(crate) fn read(sandbox: &Path) -> Option<Self> {
+    pub fn read(sandbox: &Path) -> Option<Self> {
         let sandbox = sandbox.canonicalize().ok()?;
         let stored = || serde_json::from_slice(&fs::read(owner_file(&sandbox)?).ok()?).ok();
         stored().or_else(|| {

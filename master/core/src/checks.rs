@@ -78,6 +78,20 @@ pub(crate) enum LaunchError {
     /// The tasks are invalid, or don't fit.
     #[error("{0}")]
     Invalid(String),
+    /// The tasks exceed a limit of their team. They may fit later.
+    #[error("{0}")]
+    OverLimit(String),
+}
+
+impl LaunchError {
+    /// Returns the state of the refused tasks.
+    pub(crate) const fn state(&self, is_partition_aware: bool) -> v1::TaskState {
+        match self {
+            Self::OverLimit(_) if is_partition_aware => v1::TaskState::TaskDropped,
+            Self::OverLimit(_) => v1::TaskState::TaskLost,
+            _ => v1::TaskState::TaskError,
+        }
+    }
 }
 
 impl From<String> for LaunchError {

@@ -35,6 +35,8 @@ pub struct Config {
     pub preemption: bool,
     /// `--max_preemption_grace`: the longest grace period of such a task, if limited.
     pub max_preemption_grace: Option<Duration>,
+    /// `--team_shares`: whether teams have default limits, and get their fair shares by preemption.
+    pub team_shares: bool,
     /// `--registry_gc_interval`.
     pub registry_gc_interval: Duration,
     /// `--registry_max_agent_age`, also for removed frameworks.
@@ -97,6 +99,7 @@ impl Default for Config {
             idle_offer_timeout: None,
             preemption: false,
             max_preemption_grace: None,
+            team_shares: false,
             registry_gc_interval: Duration::from_secs(15 * 60),
             registry_max_agent_age: Duration::from_secs(14 * 24 * 60 * 60),
             registry_max_agent_count: 100 * 1024,

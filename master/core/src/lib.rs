@@ -44,6 +44,7 @@ mod roles;
 mod snapshot;
 mod status;
 mod task;
+mod team_usage;
 #[cfg(test)]
 mod testing;
 mod turn;

@@ -171,6 +171,7 @@ impl Master {
             hidden_roles: BTreeSet::new(),
             acls: Arc::clone(&self.config.acls),
             team_frameworks: self.config.team_frameworks,
+            team_shares: self.config.team_shares,
             task_logins: self.task_logins.clone(),
             operator_streams: self.operators.len(),
             waiting_changes: self.waiting_changes.len(),

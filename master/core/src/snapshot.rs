@@ -57,6 +57,8 @@ pub struct Snapshot {
     pub acls: Arc<Acls>,
     /// `--team_frameworks`.
     pub(crate) team_frameworks: bool,
+    /// `--team_shares`.
+    pub(crate) team_shares: bool,
     pub(crate) task_logins: TaskLogins,
     /// Number of operators' event streams.
     pub operator_streams: usize,

@@ -5,6 +5,7 @@ mod preemption;
 mod statuses;
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU32;
 use std::sync::Arc;
 
 use messages::binary::{encoded_size, size_in_memory};
@@ -37,6 +38,8 @@ pub struct Task {
     passed_on: f64,
     is_acknowledged: bool,
     preempted: Preempted,
+    /// Its `max_completion_time`. Agents don't report that.
+    max_seconds: Option<NonZeroU32>,
     resources: Arc<Resources>,
     statuses: Statuses,
     /// Time of the latest status, so that lists can be sorted without decoding statuses.
@@ -161,6 +164,10 @@ impl Task {
             passed_on: 0.0,
             is_acknowledged: false,
             preempted: Preempted::No,
+            max_seconds: info.max_completion_time.and_then(|it| {
+                let seconds = u64::try_from(it.nanoseconds).ok()?.div_ceil(1_000_000_000);
+                NonZeroU32::new(seconds.try_into().ok()?)
+            }),
             resources: Arc::new(resources),
             statuses: Statuses::default(),
             detail_bytes: details.bytes(),
@@ -201,6 +208,7 @@ impl Task {
             passed_on: 0.0,
             is_acknowledged: false,
             preempted: Preempted::Unknown,
+            max_seconds: None,
             resources,
             statuses: Statuses::new(&task.statuses),
             details,

@@ -63,11 +63,28 @@ pub(crate) fn publish(published: &SharedSnapshot, about: &About, context: &Conte
             },
         ),
     );
+    publish_team_usage(published, context);
     let views = Views {
         published: published.clone(),
         about: Arc::new(about.views()),
     };
     views.publish_large(context);
+}
+
+fn publish_team_usage(published: &SharedSnapshot, context: &Context<'_, Master>) {
+    let help = Help::new(
+        "Lists the limits of teams, and the use of their tasks.",
+        "The scheduler's /v1/teams adds services, volumes, results and uploads.",
+    );
+    let (published, node) = (published.clone(), context.node().clone());
+    let list = Endpoint::later(help, move |request, responder| {
+        let snapshot = published.load_full();
+        node.compute_response(responder, move || {
+            let table = || Response::json(&snapshot.team_usage(request.principal()));
+            not_leading(&snapshot).unwrap_or_else(table)
+        });
+    });
+    context.publish("team-usage", list);
 }
 
 /// The data for responses.

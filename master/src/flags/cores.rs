@@ -62,6 +62,7 @@ pub(super) fn master(
             .get::<Option<Duration>>("idle_offer_timeout")?
             .filter(|it| !it.is_zero()),
         preemption: flags.get("preemption")?,
+        team_shares: flags.get("team_shares")?,
         max_preemption_grace: flags.get("max_preemption_grace")?,
         team_frameworks: flags.get("team_frameworks")?,
         registry_gc_interval: flags.get("registry_gc_interval")?,

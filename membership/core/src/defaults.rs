@@ -49,9 +49,14 @@ pub const DISK_RESERVE: NewDefault = NewDefault {
     name: "disk-reserve",
     effect: "Agents keep 2 GB free: they kill a task that fills the disk, and refuse new ones.",
 };
+/// Default limits for teams, and preemption for fair shares.
+pub const TEAM_SHARES: NewDefault = NewDefault {
+    name: "team-shares",
+    effect: "Teams get default limits, can't grow above their disk quota, and preempt for their fair shares.",
+};
 
 /// All defaults of this release.
-pub const ALL: [NewDefault; 7] = [
+pub const ALL: [NewDefault; 8] = [
     PROXY_USER,
     SCHEDULER_PORT,
     TASK_HOMES,
@@ -59,6 +64,7 @@ pub const ALL: [NewDefault; 7] = [
     IDLE_OFFERS,
     DISK_RESERVE,
     PREEMPTION_GRACE,
+    TEAM_SHARES,
 ];
 
 /// Returns the defaults of a new cluster.

@@ -13,6 +13,7 @@
 //! | [`results`] | both | the sandboxes that agents keep for detached batches |
 //! | [`disk`] | neither | the size of the reserve, on which both must agree |
 //! | [`hosted`] | the scheduler | the request that the master confine a team's batches, and their owners |
+//! | [`team_usage`] | both, and the master | what each team holds, and its limits |
 //!
 //! Frameworks use further extensions, which are in `model`. Private networks and volumes have crates of their own.
 
@@ -24,6 +25,7 @@ pub mod images;
 pub mod results;
 pub mod session;
 pub mod task;
+pub mod team_usage;
 
 use messages::v1::{Label, Labels};
 use model::release::sort_key;

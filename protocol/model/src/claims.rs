@@ -65,6 +65,10 @@ pub struct Claim {
     pub preferred: AgentSet,
     /// Whether each task needs another agent.
     pub distinct: bool,
+    /// The seconds after which each of the framework's next tasks has ended at the latest. Such tasks may use room that
+    /// is held for a later start. Send it only to a master whose report has [`ClaimReport::backfills`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_seconds: Option<u32>,
 }
 
 /// A choice of agents. The default is all of them.
@@ -86,6 +90,8 @@ pub struct ClaimReport {
     pub claims: BTreeMap<String, ClaimStatus>,
     /// The reason why the message, or a part of it, has no effect.
     pub error: Option<String>,
+    /// Whether the master knows [`Claim::max_seconds`]. One of release 1.13 refuses claims with it.
+    pub backfills: bool,
 }
 
 /// The progress of the first task of a claim.
@@ -143,6 +149,7 @@ impl Claim {
             agents: AgentSet::default(),
             preferred: AgentSet::default(),
             distinct: false,
+            max_seconds: None,
         }
     }
 }

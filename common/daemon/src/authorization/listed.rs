@@ -12,14 +12,14 @@ const FOR_ALL_LOGINS: &[&str] = &[
     "/agent", "/api/v1/scheduler", "/create-volumes", "/destroy-volumes", "/election", "/explain", "/framework",
     "/frameworks", "/machine/down", "/machine/up", "/maintenance/schedule", "/maintenance/status", "/missing-agents",
     "/own-teams", "/quota", "/redirect", "/reserve", "/roles", "/shell", "/shell/input", "/slaves", "/state-summary", "/task",
-    "/task-command", "/tasks", "/teardown", "/ui/agents", "/ui/frameworks", "/ui/maintenance", "/ui/masters",
+    "/task-command", "/tasks", "/team-usage", "/teardown", "/ui/agents", "/ui/frameworks", "/ui/maintenance", "/ui/masters",
     "/ui/roles", "/ui/services", "/ui/tasks", "/unreserve", "/usage", "/usage/history", "/weights",
     // The agent.
     "/api/v1/executor", "/api/v1/executor/containers", "/open-volumes",
     "/volumes/export", "/volumes/import", "/volumes/usage",
     // The scheduler.
     "/candidates", "/deployments", "/evacuate", "/jobs", "/output", "/ping", "/proxies", "/scheduler", "/services",
-    "/summary", "/ui", "/v1", "/v1/scheduler", "/v2/apps", "/v2/deployments", "/v2/events", "/v2/groups", "/v2/info",
+    "/summary", "/teams", "/ui", "/v1", "/v1/scheduler", "/v2/apps", "/v2/deployments", "/v2/events", "/v2/groups", "/v2/info",
     "/v2/leader", "/v2/plugins", "/v2/pods", "/v2/queue", "/v2/tasks", "/v1/uploads", "/batches", "/v1/batches",
 ];
 

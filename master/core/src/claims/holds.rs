@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use model::{AgentId, FrameworkId, Quantities, TaskId};
+use runtime_core::Time;
 
 use crate::allocator::{Earmark, UpdateEarmarks};
 use crate::turn::Turn;
@@ -28,7 +29,19 @@ pub(crate) enum Purpose {
         name: String,
         /// Time since which the framework could have launched the task.
         ready: Option<Duration>,
+        timing: Timing,
     },
+}
+
+/// Whether a hold lends its room to shorter tasks, or borrows room.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Timing {
+    /// Nobody may borrow its room.
+    Unknown,
+    /// The tasks in its way reach their time limits by this time. Until then, shorter tasks may borrow its room.
+    StartsBy(Time),
+    /// It borrows such room.
+    Backfill,
 }
 
 /// The order in which holds get what is free. Among equals, the oldest comes first.
@@ -36,6 +49,7 @@ pub(crate) enum Purpose {
 pub(super) enum Precedence {
     Place,
     Urgent,
+    Backfill,
     Fair,
     /// A fair share with a scope, which only some frameworks must respect.
     Scoped,
@@ -55,10 +69,20 @@ impl Hold {
     pub(super) fn rank(&self) -> (Precedence, Duration) {
         match self.purpose {
             Purpose::Place { .. } => (Precedence::Place, self.since),
+            Purpose::Claim { .. } if self.timing() == Timing::Backfill => {
+                (Precedence::Backfill, self.since)
+            }
             Purpose::Claim { .. } if self.earmark.scope.is_some() && !self.earmark.is_urgent => {
                 (Precedence::Scoped, self.since)
             }
             Purpose::Claim { .. } => (Precedence::of_claim(self.earmark.is_urgent), self.since),
+        }
+    }
+
+    pub(super) const fn timing(&self) -> Timing {
+        match self.purpose {
+            Purpose::Place { .. } => Timing::Unknown,
+            Purpose::Claim { timing, .. } => timing,
         }
     }
 

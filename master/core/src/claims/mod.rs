@@ -42,6 +42,8 @@ pub(crate) struct ClaimHistory {
     unused: BTreeSet<AgentId>,
     unused_until: Duration,
     has_preempted: bool,
+    /// Time since which another team has had room that the claimant's team is entitled to.
+    starved_since: Option<Duration>,
 }
 
 /// Returns whether a framework asks for the first refusal of what its tasks free.

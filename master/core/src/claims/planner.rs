@@ -2,6 +2,7 @@
 //!
 //! The oldest claim chooses first. Each task goes to the agent with the best [`Prospect`].
 
+mod backfill;
 mod limits;
 mod search;
 mod shares;
@@ -19,6 +20,7 @@ use self::limits::Admission;
 use self::search::{Choice, Prospect};
 use self::shares::Shares;
 use super::budget::Budget;
+use super::holds::Timing;
 use super::room::{Room, Survey, Victim, claimable};
 use super::{ClaimHistory, Hold, Purpose};
 use crate::agents::Agent;
@@ -29,6 +31,9 @@ use crate::offers::Offer;
 
 /// Age at which a claim may preempt. Short tasks end by themselves meanwhile.
 const PREEMPTION_DELAY: Duration = Duration::from_secs(2);
+
+/// Time for which a team must have had too little, before it preempts for its fair share.
+const STARVATION_DELAY: Duration = Duration::from_secs(20);
 
 /// Time that a framework has to answer an offer before a claim may rescind it.
 const ANSWER_TIME: Duration = Duration::from_secs(2);
@@ -94,8 +99,17 @@ struct Request<'a> {
 
 impl Request<'_> {
     fn may_preempt(&self) -> bool {
-        let has_wasted_kills = self.history.has_preempted && !self.history.unused.is_empty();
-        self.claim.urgent && !has_wasted_kills
+        self.claim.urgent && !self.has_wasted_kills()
+    }
+
+    /// Returns whether it may preempt for its team's fair share.
+    fn is_starved(&self, now: Duration) -> bool {
+        let since = self.history.starved_since;
+        since.is_some_and(|it| it + STARVATION_DELAY <= now) && !self.has_wasted_kills()
+    }
+
+    fn has_wasted_kills(&self) -> bool {
+        self.history.has_preempted && !self.history.unused.is_empty()
     }
 }
 
@@ -140,13 +154,12 @@ impl<'a> Planner<'a> {
             cursor = request.history.cursor.clone();
             // Each later claim can hold room for one task at least.
             let most = self.holds_left.saturating_sub(claims.len() - index - 1);
+            let count = most.min(request.claim.count as usize);
             let victims = self.decisions.victims.len();
-            let status = self.place(
-                &request,
-                &candidates,
-                most.min(request.claim.count as usize),
-            );
-            request.history.has_preempted |= self.decisions.victims.len() > victims;
+            let status = self.place(&mut request, &candidates, count);
+            if self.decisions.victims.len() > victims {
+                (request.history.has_preempted, request.history.starved_since) = (true, None);
+            }
             self.decisions
                 .statuses
                 .insert(request.name.to_owned(), status);
@@ -208,18 +221,23 @@ impl<'a> Planner<'a> {
     /// Holds room for up to `count` tasks of a claim. Returns the status of the first.
     fn place(
         &mut self,
-        request: &Request<'a>,
+        request: &mut Request<'a>,
         candidates: &[&'a Agent],
         count: usize,
     ) -> ClaimStatus {
         let mut allowed = match self.admit(request) {
             Ok(allowed) => allowed,
-            Err(status) => return status,
+            Err(status) => {
+                request.history.starved_since = None;
+                return status;
+            }
         };
         let choices = candidates
             .iter()
             .filter_map(|it| self.examine(request, it, 0, &allowed));
         let mut queue: BTreeMap<_, _> = choices.map(|it| (it.rank, it)).collect();
+        let since = request.history.starved_since.unwrap_or(self.now);
+        request.history.starved_since = self.is_entitled(request.claim).then_some(since);
         let (mut status, mut placed) = (None, 0);
         while placed < count
             && let Some((
@@ -237,7 +255,7 @@ impl<'a> Planner<'a> {
                 queue.insert(choice.rank, choice);
                 continue;
             }
-            status.get_or_insert_with(|| self.describe(&choice, &allowed));
+            status.get_or_insert_with(|| self.describe(request, &choice, &allowed));
             self.hold(request, &choice, &allowed);
             let Ok(next) = self.admit(request) else {
                 break;
@@ -323,6 +341,7 @@ impl<'a> Planner<'a> {
             purpose: Purpose::Claim {
                 name: request.name.to_owned(),
                 ready,
+                timing: choice.timing,
             },
             since,
         };
@@ -357,7 +376,8 @@ impl<'a> Planner<'a> {
             return among_donors(self.quotas.get(shortage.role), &Quantities::new()).or(Some(role));
         }
         match choice.prospect {
-            _ if claim.urgent => None,
+            _ if claim.urgent || choice.timing == Timing::Backfill => None,
+            Prospect::Ending | Prospect::Preempting => None,
             Prospect::AfterBatches => {
                 let room = self.agents.get(agent.id())?.rooms.get(&claim.role);
                 among_donors(room, &choice.collected)

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use messages::v1::TaskState;
-use messages::v1::executor_info::Type;
 use model::claims::is_claimable;
 use model::{FrameworkId, Quantities, Resources, Role, TaskId};
 use runtime_core::Time;
@@ -37,12 +36,14 @@ pub(super) struct Room<'a> {
     pub(super) of_others: Quantities,
     /// The tasks that may be killed, the best victims first.
     preemptible: Vec<Victim<'a>>,
+    /// The amounts of the tasks with time limits, the soonest end first.
+    deadlines: Vec<(Time, Quantities)>,
 }
 
 #[derive(Clone)]
 pub(super) struct Victim<'a> {
     pub(super) task: &'a Task,
-    amounts: Quantities,
+    pub(super) amounts: Quantities,
     /// The work that a kill loses: its seconds so far, times its fraction of the room.
     pub(super) work: f64,
     /// Whether it repeats a task that was preempted.
@@ -108,7 +109,7 @@ impl<'a> Room<'a> {
                 );
             }
         }
-        room.sort_victims();
+        room.sort();
         room
     }
 
@@ -141,12 +142,13 @@ impl<'a> Room<'a> {
                 }
             }
         }
-        room.sort_victims();
+        room.sort();
         room
     }
 
     /// Puts the tasks with the least work first. A repeated one comes last, or it would always be the youngest.
-    fn sort_victims(&mut self) {
+    fn sort(&mut self) {
+        self.deadlines.sort_by_key(|it| it.0);
         self.preemptible.sort_by(|a, b| {
             (a.was_preempted.cmp(&b.was_preempted)).then(a.work.total_cmp(&b.work))
         });
@@ -164,12 +166,17 @@ impl<'a> Room<'a> {
             || task.state() == TaskState::TaskKilling;
         if is_killed && task.is_preemptible() {
             self.ending += &amounts;
-        } else if id == survey.claimant || super::keeps_places(framework.info()) {
+            return;
+        }
+        if let Some(deadline) = task.deadline(survey.now) {
+            self.deadlines.push((deadline, amounts.clone()));
+        }
+        if id == survey.claimant || super::keeps_places(framework.info()) {
             // Their successors would take the room.
         } else if task.is_preemptible() || master.claimants.get(id).is_some_and(|it| !it.is_urgent)
         {
             *self.of_batches.entry(id).or_default() += &amounts;
-            if master.config.preemption && task.is_preemptible() && !is_in_group(task, framework) {
+            if master.config.preemption && framework.may_lose(task) {
                 let age = task
                     .started()
                     .map(|it| survey.now.since(Time::from_seconds(it)));
@@ -185,6 +192,14 @@ impl<'a> Room<'a> {
         } else {
             self.of_others += &amounts;
         }
+    }
+
+    /// Returns the time by which the tasks with time limits have freed these amounts, if they have enough.
+    pub(super) fn time_to_free(&self, mut missing: Quantities) -> Option<Time> {
+        self.deadlines.iter().find_map(|(time, amounts)| {
+            missing -= amounts;
+            missing.is_empty().then_some(*time)
+        })
     }
 
     /// Notes that a task will be killed, if it is in this room.
@@ -207,6 +222,7 @@ impl<'a> Room<'a> {
         missing: &Quantities,
         (role, first): (&Role, Option<&Role>),
         budget: &Budget<'_>,
+        is_allowed: impl Fn(&Victim<'a>) -> bool,
     ) -> Option<Vec<Victim<'a>>> {
         self.preemptible.first()?;
         let (mut chosen, mut freed, mut budget) = (Vec::new(), Quantities::new(), budget.clone());
@@ -222,7 +238,7 @@ impl<'a> Room<'a> {
                 break;
             }
             let helps = rest.clone() - &victim.amounts != rest;
-            if helps && budget.can_spare(victim.task, role) {
+            if helps && is_allowed(victim) && budget.can_spare(victim.task, role) {
                 budget.count_as_ending(victim.task);
                 freed += &victim.amounts;
                 chosen.push(victim.clone());
@@ -239,12 +255,4 @@ impl<'a> Room<'a> {
         });
         freed.contains(missing).then_some(chosen)
     }
-}
-
-/// Returns whether a task belongs to a group, whose other tasks would end with it.
-fn is_in_group(task: &Task, framework: &Framework) -> bool {
-    let executor = task
-        .executor()
-        .and_then(|it| framework.executor(task.agent(), it));
-    executor.is_some_and(|it| it.info().r#type() == Type::Default)
 }

@@ -15,6 +15,7 @@ use crate::{Config, Effect, Input, OperatorCall};
 
 mod hosted_frameworks;
 mod personal_users;
+mod team_limits;
 
 const RESOURCES: &str = "cpus:4;mem:1024;disk:1024;ports:[31000-31009]";
 const NIGHTLY: &str = "tasks/teams/shop/nightly";

@@ -1,5 +1,6 @@
 //! ACCEPT: uses offered resources, to launch tasks, make reservations and change volumes.
 
+use extensions::team_usage::TeamUsage;
 use messages::v1::TaskState;
 use messages::v1::offer::Operation;
 use messages::v1::offer::operation::Type;
@@ -40,6 +41,8 @@ pub(crate) struct Acceptance {
     pub(crate) copies: Copies,
     /// The first reservation or other operation that the rules have refused, with the reason.
     pub(crate) forbidden: Option<String>,
+    /// The usage of the role's team, once a task needs it.
+    pub(crate) team_usage: Option<Box<TeamUsage>>,
 }
 
 impl Acceptance {
@@ -198,6 +201,7 @@ impl Master {
                     pool: Pool::new(offered),
                     copies,
                     forbidden: None,
+                    team_usage: None,
                 };
                 for operation in call.operations {
                     self.operate(turn, &mut acceptance, operation);
@@ -245,10 +249,7 @@ impl Master {
                 self.discard_offer(turn, id);
             }
         }
-        let aware = self
-            .frameworks
-            .get(framework)
-            .is_some_and(|it| it.capabilities().partition_aware());
+        let aware = self.is_partition_aware(framework);
         let message = format!("Task launched with invalid offers: {error}");
         let verdict = Verdict {
             state: if aware {
@@ -273,6 +274,11 @@ impl Master {
                 }
             }
         }
+    }
+
+    pub(super) fn is_partition_aware(&self, framework: &FrameworkId) -> bool {
+        let framework = self.frameworks.get(framework);
+        framework.is_some_and(|it| it.capabilities().partition_aware())
     }
 
     fn operate(

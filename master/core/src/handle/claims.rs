@@ -35,6 +35,7 @@ impl Master {
             return;
         };
         let mut report = ClaimReport::default();
+        report.backfills = true;
         let claims = self.admit_claims(framework, data, &mut report);
         let is_early = self.claimants.get(id).is_some_and(|it| it.report.is_some());
         let decisions =

@@ -3,7 +3,6 @@
 use messages::internal::{ResourceVersionUuid, RunTaskMessage};
 use messages::protocol::MasterToAgent;
 use messages::v1;
-use messages::v1::TaskState;
 use messages::v1::offer::Operation;
 use messages::v1::offer::operation::Type;
 use messages::v1::task_status::Reason;
@@ -46,12 +45,10 @@ impl Master {
             };
             if let Err(error) = launched.map_err(|it| acceptance.explain(it)) {
                 let verdict = Verdict {
-                    state: TaskState::TaskError,
+                    state: error.state(self.is_partition_aware(&acceptance.framework)),
                     reason: match error {
-                        LaunchError::Unauthorized(_) | LaunchError::Forbidden(_) => {
-                            Reason::TaskUnauthorized
-                        }
                         LaunchError::Invalid(_) => Reason::TaskInvalid,
+                        _ => Reason::TaskUnauthorized,
                     },
                     message: &error.to_string(),
                 };
@@ -75,6 +72,7 @@ impl Master {
             role,
             pool,
             copies,
+            team_usage,
             ..
         } = acceptance;
         self.check_room_for_tasks(framework_id)
@@ -96,6 +94,7 @@ impl Master {
         checks::fragments(&available).map_err(|error| error.to_string())?;
         launch.check(task).map_err(|error| error.to_string())?;
         copies.take(0)?;
+        self.charge_unpreemptible(team_usage, (framework, role), std::slice::from_ref(task))?;
         self.bound_limits(task, framework_id, role);
         let resources = Resources::from_proto_lossy(&task.resources);
         let is_new = task

@@ -2,7 +2,6 @@
 
 use messages::internal::RunTaskGroupMessage;
 use messages::protocol::MasterToAgent;
-use messages::v1::TaskState;
 use messages::v1::offer::Operation;
 use messages::v1::offer::operation::Type;
 use messages::v1::task_status::Reason;
@@ -45,12 +44,10 @@ impl Master {
         };
         if let Err(error) = launched.map_err(|it| acceptance.explain(it)) {
             let verdict = Verdict {
-                state: TaskState::TaskError,
+                state: error.state(self.is_partition_aware(&acceptance.framework)),
                 reason: match error {
-                    LaunchError::Unauthorized(_) | LaunchError::Forbidden(_) => {
-                        Reason::TaskGroupUnauthorized
-                    }
                     LaunchError::Invalid(_) => Reason::TaskGroupInvalid,
+                    _ => Reason::TaskGroupUnauthorized,
                 },
                 message: &error.to_string(),
             };
@@ -75,6 +72,7 @@ impl Master {
             role,
             pool,
             copies,
+            team_usage,
             ..
         } = acceptance;
         self.check_room_for_tasks(framework_id)
@@ -106,6 +104,7 @@ impl Master {
         launch
             .check_group(&group, &executor)
             .map_err(|error| error.to_string())?;
+        self.charge_unpreemptible(team_usage, (framework, role), &group.tasks)?;
         for task in &mut group.tasks {
             self.bound_limits(task, framework_id, role);
         }

@@ -3,11 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use messages::v1::executor_info::Type;
 use messages::v1::task_status::Reason;
 use messages::v1::{DurationInfo, KillPolicy, Label, TaskState, TaskStatus};
 use model::claims::{PREEMPTED_FOR_LABEL, PREEMPTIBLE_LABEL, REPEATED_LABEL, has_label};
+use runtime_core::Time;
 
 use super::Task;
+use crate::frameworks::Framework;
 
 /// Stands for a claimant that the victim may not see, or that this master doesn't know.
 pub(crate) const URGENT_TASK: &str = "a more urgent task";
@@ -30,10 +33,27 @@ pub(super) enum Preempted {
     Unknown,
 }
 
+impl Framework {
+    /// Returns whether one of its tasks may be preempted. That of a group may not, since the others would end with it.
+    pub(crate) fn may_lose(&self, task: &Task) -> bool {
+        let executor = (task.executor()).and_then(|it| self.executor(task.agent(), it));
+        task.is_preemptible() && executor.is_none_or(|it| it.info().r#type() != Type::Default)
+    }
+}
+
 impl Task {
     /// Returns whether the task's labels let the master kill it for a claim.
     pub fn is_preemptible(&self) -> bool {
         has_label(self.details.labels.as_ref(), PREEMPTIBLE_LABEL)
+    }
+
+    /// Returns the time by which the task has ended, if it has a time limit.
+    pub(crate) fn deadline(&self, now: Time) -> Option<Time> {
+        let limit = f64::from(self.max_seconds?.get());
+        let grace = self.details.kill_policy.and_then(|it| it.grace_period);
+        let grace = grace.map_or(0.0, |it| it.nanoseconds as f64 / 1e9);
+        let start = self.started().unwrap_or(now.seconds());
+        Some(Time::from_seconds(start + limit + grace))
     }
 
     pub(crate) fn repeats_preempted(&self) -> bool {

@@ -82,7 +82,7 @@ impl<'a> Planner<'a> {
             excess -= &self.budget.awaited(role);
         }
         let missing = excess.clone() - &room.ending;
-        let victims = || room.victims(&missing, (&claim.role, None), &self.budget);
+        let victims = || room.victims(&missing, (&claim.role, None), &self.budget, |_| true);
         let prospect = if claim.urgent && missing.is_empty() {
             Prospect::Ending
         } else if request.may_preempt() && victims().is_some() {
@@ -114,7 +114,8 @@ impl<'a> Planner<'a> {
         for (role, limits) in self.budget.limits(own) {
             if let Ok(Some(shortage)) = self.shortage(request, role, limits)
                 && let Some(room) = self.quotas.get(role)
-                && let Some(victims) = room.victims(&shortage.missing, (own, None), &self.budget)
+                && let Some(victims) =
+                    room.victims(&shortage.missing, (own, None), &self.budget, |_| true)
             {
                 self.preempt(request, &victims);
             }

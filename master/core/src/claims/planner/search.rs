@@ -11,7 +11,7 @@ use super::limits::Admission;
 use super::{Planner, Request};
 use crate::agents::Agent;
 use crate::allocator::smaller;
-use crate::claims::holds::Precedence;
+use crate::claims::holds::{Precedence, Timing};
 use crate::claims::room::{Room, Victim};
 use crate::claims::{Hold, Purpose};
 
@@ -35,6 +35,7 @@ pub(super) struct Choice<'a> {
     pub(super) victims: Vec<Victim<'a>>,
     /// The part of the task's needs that its former hold there has collected.
     pub(super) collected: Quantities,
+    pub(super) timing: Timing,
     pub(super) rank: Rank<'a>,
 }
 
@@ -136,41 +137,68 @@ impl<'a> Planner<'a> {
         let room = plan.rooms.get(&claim.role)?;
 
         // Earlier holds get the unused resources first.
-        let taken = self.held_for_others(request, agent) + &plan.taken;
-        let wanted = add_to_needed(&claim.needs, &taken);
-        let unused = smaller(taken + &allowed.unused, &room.unused);
+        let wanted_and_unused = |ahead: Quantities| {
+            let taken = ahead + &plan.taken;
+            let wanted = add_to_needed(&claim.needs, &taken);
+            (wanted, smaller(taken + &allowed.unused, &room.unused))
+        };
+        let shortage = allowed.shortage.as_ref();
+        let borrowed = self
+            .ahead_of_backfill(request, agent)
+            .map(wanted_and_unused);
+        let borrowed = borrowed.filter(|(wanted, it)| shortage.is_none() && it.contains(wanted));
+        let is_backfill = borrowed.is_some();
+        let (wanted, unused) =
+            borrowed.unwrap_or_else(|| wanted_and_unused(self.held_for_others(request, agent)));
         let missing = wanted.clone() - &unused - &room.ending;
 
-        let shortage = allowed.shortage.as_ref();
-        let may_preempt = request.may_preempt() && !missing.is_empty();
-        let roles = (&claim.role, shortage.map(|it| it.role));
-        let victims = may_preempt
-            .then(|| room.victims(&missing, roles, &self.budget))
-            .flatten();
-        let is_held = request.held.contains_key(agent.id());
+        let is_starved = request.is_starved(self.now);
+        let victims = if missing.is_empty() {
+            None
+        } else if request.may_preempt() {
+            let roles = (&claim.role, shortage.map(|it| it.role));
+            room.victims(&missing, roles, &self.budget, |_| true)
+        } else if is_starved {
+            self.victims_for_share(claim, room, &missing)
+        } else {
+            None
+        };
+        // Borrowed room doesn't count as collected in the next plan.
+        let is_held = request.held.contains_key(agent.id())
+            && (self.former_hold(request, agent)).is_none_or(|it| it.timing() != Timing::Backfill);
         let collected = if is_held && load == 0 {
             smaller(claim.needs.clone(), &room.unused)
         } else {
             Quantities::new()
         };
-        let prospect = if unused.contains(&wanted) {
+        let mut timing = Timing::Unknown;
+        let prospect = if is_backfill {
+            timing = Timing::Backfill;
+            Prospect::Ready
+        } else if unused.contains(&wanted) {
             // Free room is a matter of fair shares, unless the claim has collected it or an offer or a limit blocks it.
             (claim.urgent
                 || shortage.is_some()
                 || (is_held && load == 0)
                 || self.idle_offers(agent).next().is_some())
             .then_some(Prospect::Ready)?
-        } else if claim.urgent && missing.is_empty() {
+        } else if (claim.urgent || is_starved) && missing.is_empty() {
             Prospect::Ending
         } else if victims.is_some() {
             Prospect::Preempting
         } else {
-            self.prospect_of_waiting(
-                claim,
-                room,
-                &collected,
-                add_to_needed(&wanted, &plan.awaited) - &unused - &room.ending,
-            )?
+            let awaited = add_to_needed(&wanted, &plan.awaited) - &unused - &room.ending;
+            let start = room.time_to_free(awaited.clone());
+            let start = start.filter(|_| !claim.urgent && !awaited.is_empty());
+            timing = start.map_or(Timing::Unknown, Timing::StartsBy);
+            // Tasks that have borrowed its room may be of a poorer batch, but they don't delay its start.
+            let former = self.former_hold(request, agent).filter(|_| load == 0);
+            let is_on_time = matches!(
+                (start, former.map(Hold::timing)),
+                (Some(start), Some(Timing::StartsBy(former))) if start <= former
+            );
+            self.prospect_of_waiting(claim, room, &collected, awaited)
+                .or(is_on_time.then_some(Prospect::AfterBatches))?
         };
         let work = victims
             .as_ref()
@@ -193,6 +221,7 @@ impl<'a> Planner<'a> {
             prospect,
             victims: victims.unwrap_or_default(),
             collected,
+            timing,
             rank,
         })
     }
@@ -201,9 +230,12 @@ impl<'a> Planner<'a> {
     fn held_for_others(&self, request: &Request<'_>, agent: &Agent) -> Quantities {
         let (claim, id) = (request.claim, self.framework.id());
         let new = (Precedence::of_claim(claim.urgent), request.history.since);
-        let own = self.former_hold(request, agent).map_or(new, Hold::rank);
+        let former = self.former_hold(request, agent);
+        let own = (former.filter(|it| it.timing() != Timing::Backfill)).map_or(new, Hold::rank);
         let holds = self.master.holds.on(agent.id()).iter();
-        let ahead = holds.filter(|it| it.earmark.binds(&claim.role, id) && it.rank() <= own);
+        let ahead = holds
+            .filter(|it| it.earmark.binds(&claim.role, id) && it.rank() <= own)
+            .filter(|it| it.timing() != Timing::Backfill);
         ahead.fold(Quantities::new(), |sum, it| sum + &it.earmark.amounts)
     }
 

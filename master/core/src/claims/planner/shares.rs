@@ -10,7 +10,7 @@ use model::{FrameworkId, Quantities};
 
 use super::Planner;
 use crate::allocator::Branch;
-use crate::claims::room::Room;
+use crate::claims::room::{Room, Victim};
 use crate::frameworks::Framework;
 use crate::master::Master;
 
@@ -85,6 +85,66 @@ impl<'a> Planner<'a> {
             .filter(|scope| waiting.any(|it| !is_in(scope, it)))
     }
 
+    /// Returns whether the claimant's team has so little that it may preempt a batch in one of the examined rooms.
+    ///
+    /// It ignores holds. They move between a team's batches, which would keep resetting the time of starvation.
+    pub(super) fn is_entitled(&self, claim: &Claim) -> bool {
+        let config = &self.master.config;
+        if claim.urgent || !config.team_shares || !config.preemption {
+            return false;
+        }
+        let rooms = self
+            .agents
+            .values()
+            .filter_map(|it| it.rooms.get(&claim.role));
+        let batches = rooms.flat_map(|room| room.of_batches.keys().map(move |id| (*id, room)));
+        let mut distinct = batches.collect::<BTreeMap<_, _>>().into_iter();
+        distinct.any(|(id, room)| {
+            self.rival_teams(claim, id)
+                .is_some_and(|teams| self.stays_poorer(&teams, &claim.needs, &claim.needs, room))
+        })
+    }
+
+    /// Chooses tasks of other teams, each of which then still has as great a share as the claimant's. So no team can
+    /// preempt in return.
+    pub(super) fn victims_for_share(
+        &self,
+        claim: &Claim,
+        room: &Room<'a>,
+        missing: &Quantities,
+    ) -> Option<Vec<Victim<'a>>> {
+        let can_lose = |victim: &Victim<'_>, lost: &Quantities| {
+            let teams = self.rival_teams(claim, victim.task.framework());
+            teams.is_some_and(|teams| {
+                // The holds so far may all come from the victim's team.
+                let held = self.held_by_peers(&teams.0) + &self.held;
+                self.stays_poorer(&teams, &(held.clone() + &claim.needs), &(held + lost), room)
+            })
+        };
+        let roles = (&claim.role, None);
+        let victims = room.victims(missing, roles, &self.budget, |it| can_lose(it, &it.amounts))?;
+        let lost = (victims.iter()).fold(Quantities::new(), |sum, it| sum + &it.amounts);
+        (victims.iter().all(|it| can_lose(it, &lost))).then_some(victims)
+    }
+
+    /// Returns the first roles in which the claimant and another framework differ, unless they are in the same one.
+    fn rival_teams(&self, claim: &Claim, other: &FrameworkId) -> Option<(Branch, Branch)> {
+        let branches = self.rival_branches(claim, self.master.frameworks.get(other)?);
+        branches.filter(|it| matches!(it, (Branch::Role(_), Branch::Role(_))))
+    }
+
+    /// Returns whether the claimant's team would have no greater share after a gain than its rival after a loss.
+    fn stays_poorer(
+        &self,
+        (own, rival): &(Branch, Branch),
+        gain: &Quantities,
+        loss: &Quantities,
+        room: &Room<'_>,
+    ) -> bool {
+        let (of_own, of_rival) = (self.used_by(own) + gain, self.used_by(rival) - loss);
+        self.share(own, &of_own, room) <= self.share(rival, &of_rival, room)
+    }
+
     /// Returns whether the claimant's branch would, with a further task, have no greater share than that of another
     /// framework. For its first task, a smaller share before the task is enough.
     fn is_poorer(
@@ -94,28 +154,34 @@ impl<'a> Planner<'a> {
         room: &Room<'_>,
         collected: &Quantities,
     ) -> bool {
-        let own_path = Branch::path(&claim.role, self.framework.id());
-        let paths = other.roles().first().map(|it| Branch::path(it, other.id()));
-        let mut levels = own_path.into_iter().zip(paths.into_iter().flatten());
-        let Some((own, rival)) = levels.find(|(own, rival)| own != rival) else {
+        let Some((own, rival)) = self.rival_branches(claim, other) else {
             return false;
         };
         // The holds so far may all come from the rival.
         let held = self.held_by_peers(&own) + &self.held;
         let of_rival = self.used_by(&rival) + collected - &held;
         let of_own = self.used_by(&own) + &held;
-        let share = |branch: &Branch, amounts: Quantities| {
-            let weight = match branch {
-                Branch::Role(role) => self.master.weights.get(role),
-                _ => None,
-            };
-            amounts.largest_fraction_of(&room.total) / weight.unwrap_or(&1.0)
-        };
+        let share = |branch: &Branch, amounts: Quantities| self.share(branch, &amounts, room);
         if self.held.is_empty() && self.framework.used().is_empty() {
             of_own.is_empty() || share(&own, of_own) < share(&rival, of_rival)
         } else {
             share(&own, of_own + &claim.needs) <= share(&rival, of_rival)
         }
+    }
+
+    /// Returns the first branches in which the claimant and another framework differ.
+    fn rival_branches(&self, claim: &Claim, other: &Framework) -> Option<(Branch, Branch)> {
+        let own = Branch::path(&claim.role, self.framework.id());
+        let rival = Branch::path(other.roles().first()?, other.id());
+        own.into_iter().zip(rival).find(|(own, rival)| own != rival)
+    }
+
+    fn share(&self, branch: &Branch, amounts: &Quantities, room: &Room<'_>) -> f64 {
+        let weight = match branch {
+            Branch::Role(role) => self.master.weights.get(role),
+            _ => None,
+        };
+        amounts.largest_fraction_of(&room.total) / weight.unwrap_or(&1.0)
     }
 
     fn used_by(&self, branch: &Branch) -> Quantities {

@@ -21,7 +21,12 @@ const MAX_NAMES: usize = 3;
 const MAX_NAME_CHARS: usize = 60;
 
 impl Planner<'_> {
-    pub(super) fn describe(&self, choice: &Choice<'_>, allowed: &Admission<'_>) -> ClaimStatus {
+    pub(super) fn describe(
+        &self,
+        request: &Request<'_>,
+        choice: &Choice<'_>,
+        allowed: &Admission<'_>,
+    ) -> ClaimStatus {
         if let Some(shortage) = allowed
             .shortage
             .as_ref()
@@ -48,7 +53,10 @@ impl Planner<'_> {
             }
             Prospect::AfterBatches | Prospect::AfterOthers => {
                 let names = self.names(agent.used().keys().filter(|it| *it != self.framework.id()));
-                let cause = self.cause_of_waiting();
+                let cause = match request.history.starved_since {
+                    Some(_) => "the master may preempt them for its team's share",
+                    None => self.cause_of_waiting(),
+                };
                 format!("it is next on {host}, when running tasks of {names} end ({cause})")
             }
         };
@@ -126,7 +134,14 @@ impl Planner<'_> {
     /// Lists some frameworks, as far as the claimant may see them.
     fn names<'b>(&self, ids: impl Iterator<Item = &'b FrameworkId>) -> String {
         let principal = acting_principal(self.framework.info());
-        let viewer = self.master.viewer(principal.as_deref());
+        self.names_for(self.master.viewer(principal.as_deref()), ids)
+    }
+
+    fn names_for<'b>(
+        &self,
+        viewer: Viewer<'_>,
+        ids: impl Iterator<Item = &'b FrameworkId>,
+    ) -> String {
         let name = |framework: &Framework| {
             if viewer.sees_framework(framework.info()) {
                 return Some(quoted(&framework.info().name));
@@ -151,7 +166,10 @@ impl Planner<'_> {
             self.master.viewer(principal.as_deref()),
             &request.claim.role,
         );
-        if viewer.sees_role(role) && viewer.sees_framework(self.framework.info()) {
+        if !request.claim.urgent {
+            let batch = self.names_for(viewer, [self.framework.id()].into_iter());
+            return format!("the fair share of {batch}");
+        } else if viewer.sees_role(role) && viewer.sees_framework(self.framework.info()) {
             return quoted(request.name);
         }
         team(viewer, role).map_or_else(|| URGENT_TASK.to_owned(), |it| format!("a task of {it}"))

@@ -68,3 +68,56 @@ fn a_claim_that_waits_for_its_quota_keeps_no_room_from_other_teams() {
     shared.world.agent(2, "cpus:4;mem:1024");
     assert_eq!(shared.wait_in("lab", 4), [Some(Branch::Role(role("lab")))]);
 }
+
+/// Lets the team `lab` claim commands of one CPU for some seconds. Returns the number of kills.
+fn kills_for_lab(shared: &mut Shared, seconds: u32) -> usize {
+    let claim = json!({"needs": {"cpus": 1}, "role": "lab", "count": 9});
+    let (_, effects) = shared.claim(&json!({"claims": {"work": claim}}), seconds);
+    killed(&effects).len()
+}
+
+#[test]
+fn a_starved_team_preempts_for_its_share_and_no_more() {
+    for (has_shares, expected) in [(true, 2), (false, 0)] {
+        let mut shared = Shared::new(&[]);
+        shared.world.master.config.team_shares = has_shares;
+        shared.run_batch("shop", 4);
+        shared.services = shared.framework_in("lab");
+        assert_eq!(kills_for_lab(&mut shared, 19), 0);
+        assert_eq!(kills_for_lab(&mut shared, 40), expected);
+    }
+}
+
+#[test]
+fn no_team_preempts_one_that_would_then_have_less() {
+    let mut shared = Shared::new(&[]);
+    shared.world.master.config.team_shares = true;
+    shared.run_batch("shop", 0);
+    shared.launch("large", 4, |_| {});
+    shared.services = shared.framework_in("lab");
+    assert_eq!(kills_for_lab(&mut shared, 60), 0);
+}
+
+#[test]
+fn a_command_that_ends_in_time_borrows_the_room_of_a_large_one() {
+    for (limit, max_seconds, borrows) in [
+        (Some(600), Some(60), true),
+        (Some(600), Some(595), false),
+        (Some(600), None, false),
+        (None, Some(60), false),
+    ] {
+        let mut shared = Shared::new(&[]);
+        shared.run_batch("shop", 0);
+        shared.launch("long", 2, |task| {
+            task.max_completion_time = limit.map(|it| v1::DurationInfo {
+                nanoseconds: it * 1_000_000_000,
+            });
+        });
+        assert_eq!(shared.wait_in("lab", 4).len(), 1);
+        shared.services = shared.framework_in("blog");
+        let claim = json!({"needs": {"cpus": 1}, "role": "blog", "max_seconds": max_seconds});
+        let (report, _) = shared.claim(&json!({"claims": {"work": claim}}), 2);
+        let is_ready = report.claims["work"].state == ClaimState::Ready;
+        assert_eq!(is_ready, borrows, "{limit:?} {max_seconds:?}");
+    }
+}
