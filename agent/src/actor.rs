@@ -31,6 +31,7 @@ use crate::login::Login;
 use crate::nested::DecisionSender;
 use crate::ports::Ports;
 use crate::results::{Record, Reviewed};
+use crate::storage::ListKept;
 
 /// Delay before a failed write of the agent's state is repeated.
 const WRITE_RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -338,6 +339,10 @@ impl Actor for Agent {
                 |agent, _, Reviewed(changes), context| {
                     agent.input(Input::ResultsReviewed(changes), context)
                 },
+            )
+            .on_local(
+                "Lists the sandboxes that are kept for batches.",
+                |agent, _, ListKept(reply), _| drop(reply.send(agent.core.kept_sandboxes())),
             )
             .on_local(
                 "Shuts down the executors, and leaves the cluster.",

@@ -203,6 +203,7 @@ pub async fn start(
         ports.containerizer.use_uploads(uploads);
         let probe_port = containers.isolators.networks.probe_port;
         crate::group_networks::start(&ports.containerizer, probe_port, &node)?;
+        crate::storage::start(&published, node.pid(ACTOR), &node)?;
     }
     crate::image_requests::start(&ports.containerizer, &node)?;
     crate::results::start(index, node.pid(ACTOR), &node)?;

@@ -30,6 +30,7 @@ mod ports;
 mod program;
 mod resources;
 mod results;
+mod storage;
 mod takeover;
 mod unimplemented;
 mod upload_cache;

@@ -243,6 +243,10 @@ impl KeptResults {
         })
     }
 
+    pub(crate) fn sandboxes(&self) -> impl Iterator<Item = &Arc<SandboxId>> {
+        self.sandboxes.keys()
+    }
+
     pub(crate) fn unmeasured(&self) -> impl Iterator<Item = &Arc<SandboxId>> {
         let unmeasured = self.sandboxes.iter().filter(|(_, it)| it.size.is_none());
         unmeasured.map(|(sandbox, _)| sandbox)

@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::SystemTime;
 
+use extensions::disk::reserve_bytes;
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 
@@ -166,6 +167,23 @@ impl Disk {
 
     pub(crate) fn remove_record(&self, key: &Digest) -> io::Result<()> {
         fs::remove_file(self.images.join(key.hex()))
+    }
+
+    /// Fails if the store is on the disk of `work_dir`, and less than its reserve is free. `wanted` is `--disk_reserve`.
+    pub(crate) fn check_reserve(&self, work_dir: &Path, wanted: u64) -> io::Result<()> {
+        let disk = rustix::fs::fstatvfs(&self.root)?;
+        let [total, free] =
+            [disk.f_blocks, disk.f_bavail].map(|it| it.saturating_mul(disk.f_frsize));
+        let reserve = reserve_bytes(wanted, total);
+        let is_shared = rustix::fs::fstat(&self.root)?.st_dev == rustix::fs::stat(work_dir)?.st_dev;
+        if is_shared && free < reserve {
+            // Schedulers know a full disk by the system's words for it.
+            return Err(io::Error::other(format!(
+                "No space left on device: the agent must keep {} MB free (--disk_reserve)",
+                reserve >> 20
+            )));
+        }
+        Ok(())
     }
 
     /// Returns the fraction of the file system that is free.

@@ -309,9 +309,17 @@ impl Job {
             staging: staging.0.clone(),
             format: disk.format,
         })));
-        let (mut lease, mut last_needed) = (None, Instant::now());
+        let (mut lease, mut last_needed) = (None::<Lease>, Instant::now());
         loop {
-            match fetcher.receive()? {
+            let report = fetcher.receive()?;
+            if let Some((work_dir, wanted)) = &options.reserve
+                && self.extent == Extent::Layers
+                && matches!(report, Report::Progress(_) | Report::Unpacked(_))
+                && lease.is_some()
+            {
+                disk.check_reserve(work_dir, *wanted)?;
+            }
+            match report {
                 Report::Progress(progress) => self.publish(progress, &mut last_needed)?,
                 Report::Resolved(image) => {
                     let layers = &lease.insert(self.store.lease(*image)).image().layers;

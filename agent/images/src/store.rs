@@ -38,6 +38,8 @@ pub struct Options {
     pub stall_timeout: Duration,
     /// The rules for collecting layers: `--image_gc_config`.
     pub gc: Option<GcConfig>,
+    /// The agent's `--work_dir` and `--disk_reserve`. Pulls to the same disk leave that much free.
+    pub reserve: Option<(PathBuf, u64)>,
 }
 
 /// The numbers for the agent's metrics.

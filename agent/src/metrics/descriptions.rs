@@ -186,6 +186,11 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "Containers whose changes to their image outlive their tasks.",
     ),
     Description::gauge(
+        "slave/storage_measurement_secs",
+        "agent_storage_measurement_seconds",
+        "Duration of the latest measurement of the volumes and results of teams.",
+    ),
+    Description::gauge(
         "slave/image_requests",
         "agent_image_requests",
         "Requests of schedulers to find or pull an image that are under way, or have just ended.",

@@ -141,6 +141,7 @@ pub(super) fn read(
         hadoop_home: containers.hadoop_home.clone(),
         stall_timeout: containers.fetcher_stall_timeout,
         gc: gc.transpose()?,
+        reserve: Some((core.work_dir.clone(), core.disk_reserve_bytes)).filter(|it| it.1 > 0),
     };
     Ok(Some(ImageOptions {
         store,

@@ -45,6 +45,12 @@ impl Agent {
         self.results.take_events()
     }
 
+    /// Returns the kept sandboxes, each with whether its container has ended.
+    pub fn kept_sandboxes(&self) -> Vec<(Arc<SandboxId>, bool)> {
+        let all = self.results.sandboxes();
+        all.map(|it| (Arc::clone(it), self.has_ended(it))).collect()
+    }
+
     /// Refuses the tasks of a further batch if the agent has too many.
     pub(crate) fn check_batches(&self, tasks: &[v1::TaskInfo]) -> Result<(), Refusal> {
         let mut marks = tasks.iter().filter_map(|it| mark(it.labels.as_ref()));

@@ -51,6 +51,7 @@ impl Fixture {
             docker_config: None,
             fetcher: launcher_dir().join("mesos-fetcher"),
             hadoop_home: None,
+            reserve: None,
             stall_timeout: Duration::ZERO,
             gc: None,
         };

@@ -48,6 +48,7 @@ impl Bench {
             docker_config: None,
             fetcher: work.path().join("bin/fetcher"),
             hadoop_home: None,
+            reserve: None,
             stall_timeout: EVENT_TIMEOUT,
             gc: None,
         };
