@@ -72,13 +72,14 @@ pub struct SchedulerView {
 
 impl SchedulerView {
     /// Returns the path and title of each list, and whether the page belongs to it.
-    fn lists(&self) -> [(&'static str, &'static str, bool); 5] {
+    fn lists(&self) -> [(&'static str, &'static str, bool); 6] {
         [
             ("", "Overview"),
             ("services", "Services"),
             ("jobs", "Jobs"),
             ("batches", "Batches"),
             ("deployments", "Deployments"),
+            ("teams", "Teams"),
         ]
         .map(|(path, title)| (path, title, path == self.list))
     }

@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::str::FromStr;
 
+use extensions::team_usage::UsageTable;
 use model::AgentId;
 use model::agent_name::{self, AgentNames};
 use runtime::http::{Request, Response};
@@ -11,7 +12,7 @@ use scheduler_core::access::Rights;
 use scheduler_core::backend::Backend;
 use scheduler_core::request::{self, Change};
 use scheduler_core::state::State;
-use scheduler_core::{Name, Timestamp};
+use scheduler_core::{Name, Timestamp, teams};
 use scheduler_formats::{Document, Finding, Settings};
 use serde::Serialize;
 use serde_json::Value;
@@ -94,6 +95,13 @@ impl Call<'_> {
         let found =
             agent_name::find(name, agents).map_err(|error| Error::new(400, error.to_string()))?;
         Ok(found.unwrap_or_else(|| name.into()))
+    }
+
+    /// Returns the table of the teams that the client may see.
+    pub(crate) fn teams(&self) -> UsageTable {
+        let mut table = UsageTable::clone(&self.backend.teams());
+        table.retain(|team, _| team.parse().is_ok_and(|it| self.rights.may_view(&it)));
+        teams::with_definitions(&table, self.state)
     }
 
     /// Returns the settings with which definitions are read.

@@ -9,7 +9,7 @@
 //! | `batches` | `/v1/batches` | the same, for detached batches. Their own actor answers these |
 //! | `marathon` | `/v2` | Marathon's clients |
 //! | `chronos` | `/scheduler`, `/v1/scheduler` | Chronos' clients |
-//! | `pages` | `/`, `/ui`, `/services`, `/jobs`, `/batches`, `/deployments`, `/output` | browsers |
+//! | `pages` | `/`, `/ui`, `/services`, `/jobs`, `/batches`, `/deployments`, `/teams`, `/output` | browsers |
 
 mod audit;
 mod batches;

@@ -92,6 +92,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
             Ok(volume_moves::preview_abandon(existing(state, path)?))
         }
         (_, ["imports", rest @ ..]) => volume_moves::import(call, rest),
+        ("GET", ["teams"]) => ok(&call.teams()),
         ("GET", ["volumes"]) => ok(&Vec::from_iter(VolumeStatus::all(state))),
         ("DELETE", ["volumes", id]) => Ok(Reply::empty_after(Request::DestroyVolume((*id).into()))),
         (_, ["volumes", id, "move", step @ ..]) => volume_moves::serve(call, (*id).into(), step),

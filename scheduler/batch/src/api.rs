@@ -22,7 +22,7 @@ use std::time::Duration;
 pub use extensions::results::BatchId;
 use messages::v1::Task;
 use model::batch::Progress;
-use model::claims::ClaimStatus;
+use model::claims::{ClaimState, ClaimStatus};
 use scheduler_core::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 
@@ -334,6 +334,16 @@ impl fmt::Display for Counts {
     }
 }
 
+impl Wait {
+    /// Returns the wait for a limit of the batch's team.
+    pub(crate) fn for_limit(reason: String) -> Self {
+        Self::Room {
+            is_queued: false,
+            claim: Some(ClaimStatus::new(ClaimState::OverQuota, reason)),
+        }
+    }
+}
+
 impl fmt::Display for Wait {
     /// Words it as a clause.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -398,8 +408,12 @@ impl BatchStatus {
     /// Describes its progress, and what holds it up.
     pub fn summary(&self) -> String {
         // It is no news that a running batch has more commands than room.
-        let is_usual = |it: &&Wait| {
-            self.counts.running > 0 && matches!(it, Wait::Room { .. } | Wait::AtMost(_))
+        let is_usual = |it: &&Wait| match it {
+            Wait::Room {
+                claim: Some(claim), ..
+            } if claim.state == ClaimState::OverQuota => false,
+            Wait::Room { .. } | Wait::AtMost(_) => self.counts.running > 0,
+            _ => false,
         };
         let wait = self.wait.as_ref().filter(|it| !is_usual(it));
         let hindrance = wait

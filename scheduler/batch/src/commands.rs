@@ -9,6 +9,7 @@ mod launch;
 mod list;
 mod maintenance;
 mod report;
+mod throttle;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -25,6 +26,7 @@ use self::launch::Launch;
 pub use self::list::{ListError, OtherCommands};
 use self::maintenance::Maintenance;
 pub use self::report::Hints;
+use self::throttle::Throttle;
 use crate::api::{Preemptions, Stop, Wait};
 use crate::batch_log::Record;
 use crate::definition::Settings;
@@ -85,6 +87,9 @@ pub struct Commands {
     agents: Agents,
     #[serde(skip)]
     maintenance: Maintenance,
+    /// Set once a command has exceeded a limit of the team.
+    #[serde(skip)]
+    throttle: Option<Throttle>,
     #[serde(skip)]
     launch: Launch,
     #[serde(skip)]
@@ -195,6 +200,18 @@ impl Commands {
         self.maintenance.agents.clone()
     }
 
+    /// Returns whether room should be claimed for the waiting commands.
+    pub fn may_claim(&self) -> bool {
+        self.throttle.as_ref().is_none_or(|it| !it.is_doubtful)
+    }
+
+    /// Returns the longest time for which one of its tasks can hold its room, if it has a `--timeout`.
+    pub fn max_task_time(&self) -> Option<Duration> {
+        let settings = self.settings();
+        let grace = settings.grace.unwrap_or_default();
+        Some(settings.timeout?.saturating_add(grace))
+    }
+
     /// Returns the task of a command that has failed, and has run in its sandbox.
     pub fn failed_in_sandbox(&self) -> Option<v1::Task> {
         let index = self.jobs.iter().rposition(Job::has_failed)?;
@@ -242,6 +259,9 @@ impl Commands {
 
     /// Returns a reason of its own why waiting commands don't start, if there is one.
     pub(crate) fn wait(&self, tasks: &Tasks) -> Option<Wait> {
+        if let Some(throttle) = self.throttle.as_ref().filter(|it| it.allowed == 0) {
+            return Some(Wait::for_limit(throttle.reason.clone()));
+        }
         match self.at_most {
             Some(most) if tasks.len() >= most => Some(Wait::AtMost(most)),
             _ if self.agents.are_stuck(tasks) => Some(Wait::AgentsFail),
@@ -263,7 +283,8 @@ impl Commands {
         if self.stop().is_some() {
             0
         } else {
-            idle.min(room)
+            let allowed = self.throttle.as_ref().map_or(usize::MAX, |it| it.allowed);
+            idle.min(room).min(allowed)
         }
     }
 
@@ -309,6 +330,9 @@ impl Commands {
                 }
                 self.queue.pop_first();
                 self.agents.placed(agent, run.name);
+                if let Some(throttle) = &mut self.throttle {
+                    throttle.allowed -= 1;
+                }
                 (room, has_placed) = (room - 1, true);
             }
         }
@@ -353,6 +377,10 @@ impl Commands {
     /// Records the end of a task, which has already been removed from the tasks.
     pub fn task_ended(&mut self, task: &Task, end: &Ended, details: &Circumstances, now: Duration) {
         let (end, cause) = launch::interpret(end, details, self.workdir.as_deref());
+        if details.is_over_limit {
+            return self.task_refused(task, &end, now);
+        }
+        self.throttle.iter_mut().for_each(|it| it.allow(1));
         if details.lacks_space {
             self.agents.lacks_space(&task.agent, now);
         } else if self.phase != Phase::Loading {
@@ -371,6 +399,20 @@ impl Commands {
             let all = &mut self.preemptions;
             (all.runs, all.lost_millis) = (all.runs + 1, all.lost_millis + millis);
             all.latest_for.clone_from(&details.preempted_for);
+        }
+    }
+
+    /// Queues a command again that has exceeded a limit of its team. That costs nothing.
+    fn task_refused(&mut self, task: &Task, end: &Ended, now: Duration) {
+        self.agents.lost(task);
+        self.settle(&task.name, |job| job.last_launch = task.number);
+        if let Ended::Lost { message, .. } = end
+            && self.phase != Phase::Loading
+        {
+            let throttle = Throttle::new(message.clone(), now);
+            if self.throttle.replace(throttle).is_none() {
+                warn!("further commands wait. {message}");
+            }
         }
     }
 
@@ -418,6 +460,7 @@ impl Commands {
     /// Follows the time. Call it whenever some has passed, or tasks have changed.
     pub fn advance(&mut self, tasks: &Tasks, now: Duration) {
         self.agents.tick(tasks, now);
+        self.throttle.iter_mut().for_each(|it| it.tick(now));
         if tasks.is_empty() && self.starts_nowhere(tasks) {
             self.give_up();
         }
@@ -425,7 +468,8 @@ impl Commands {
 
     /// Returns the next time when [`Self::advance`] is needed even without a change of the tasks.
     pub fn deadline(&self, tasks: &Tasks) -> Option<Duration> {
-        self.agents.next(tasks)
+        let trial = self.throttle.as_ref().and_then(Throttle::deadline);
+        self.agents.next(tasks).into_iter().chain(trial).min()
     }
 
     /// Returns whether it needs calls of [`Self::set_suitable_agents`] now.
@@ -440,7 +484,7 @@ impl Commands {
 
     /// Returns whether offers that were declined may now be of use, once for each such change.
     pub fn take_need_of_offers(&mut self) -> bool {
-        self.agents.take_revival()
+        self.agents.take_revival() | self.throttle.as_mut().is_some_and(Throttle::take_revival)
     }
 
     /// Stops a batch of which no command can start, as with a wrong image. Those that were tried fail.

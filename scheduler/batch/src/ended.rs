@@ -62,6 +62,9 @@ pub struct Circumstances {
     /// Whether the agent has refused it for a full disk.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) lacks_space: bool,
+    /// Whether the master has refused it for a limit of its team.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_over_limit: bool,
     /// Framework ID. Empty if no status has reported the end.
     pub(crate) framework: String,
     /// ID of the executor, if the task has shared one.
@@ -105,6 +108,7 @@ impl Circumstances {
             is_preempted: false,
             preempted_for: None,
             lacks_space: false,
+            is_over_limit: false,
             framework: String::new(),
             executor: None,
             time: None,
@@ -126,6 +130,8 @@ impl Circumstances {
             // A status has no code for it, so agents use the system's words.
             lacks_space: status.reason() == Reason::ContainerLaunchFailed
                 && status.message().contains("No space left on device"),
+            is_over_limit: status.reason() == Reason::TaskUnauthorized
+                && matches!(end, Ended::Lost { .. }),
             framework: framework.to_owned(),
             executor: executor.filter(|id| **id != status.task_id.value).cloned(),
             time: time.and_then(Result::ok),

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use extensions::team_usage::UsageTable;
+
 use crate::access::Rights;
 use crate::state::State;
 
@@ -9,6 +11,9 @@ use crate::state::State;
 pub trait Backend: Send + Sync + 'static {
     /// Returns the latest stored state.
     fn snapshot(&self) -> Arc<State>;
+
+    /// Returns the table of all teams, without the use of definitions.
+    fn teams(&self) -> Arc<UsageTable>;
 
     /// Returns the scheduler's settings and connections.
     fn info(&self) -> Info;

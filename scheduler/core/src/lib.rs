@@ -8,6 +8,7 @@
 //! - [`plan`]: what has to change about one workload. Start here to read how a rollout works.
 //! - [`Scheduler`]: the decision core, which applies plans and places tasks on offers.
 //! - [`proxy`]: what the proxies of published ports are told.
+//! - [`teams`]: what each team holds of what all share.
 //! - [`records`]: the state as it is stored.
 
 pub mod access;
@@ -23,6 +24,7 @@ pub mod request;
 mod scheduler;
 pub mod spec;
 pub mod state;
+pub mod teams;
 mod time;
 
 pub use ids::{DeploymentId, InstanceId, MoveId, VolumeId};

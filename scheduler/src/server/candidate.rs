@@ -25,6 +25,7 @@ use super::migration::{MigrationStep, OlderSchedulers};
 use super::options::{authority, url};
 use super::proxies::ListProxies;
 use super::store::{Pending, SharedStore, Store};
+use super::teams::{self, Teams};
 use super::view::View;
 use super::{Options, PROGRAM, Ports};
 
@@ -335,6 +336,8 @@ impl Candidate {
         let (store, view) = (Arc::clone(&self.store), Arc::clone(&self.view));
         let leader = Leader::new(&self.options, url, state, store, view, context);
         context.spawn(leader::NAME, leader, Placement::OwnThread)?;
+        let actor = Teams::new(&self.options, Arc::clone(&self.view));
+        context.spawn(teams::NAME, actor, Placement::OwnThread)?;
         self.view.set_leading();
         self.update_health(context);
         self.report_rivals(context);
@@ -378,6 +381,8 @@ impl Actor for Candidate {
                         );
                     }
                     if candidate.view.is_leading() {
+                        let groups = GroupsChanged(changed.0.clone());
+                        context.send_local(&context.node().pid(teams::NAME), groups);
                         context.send_local(&context.node().pid(leader::NAME), changed);
                     }
                 },

@@ -29,6 +29,7 @@ use super::effects::ids;
 use super::options::{Auditor, authority, set_roles, url};
 use super::proxies::{Introduced, ListProxies, Proxies, Reported};
 use super::store::{Store, StoreError};
+use super::teams::TeamsChanged;
 use super::view::View;
 
 /// The name of the actor.
@@ -311,6 +312,10 @@ impl Actor for Leader {
             .on_local(
                 "Whether other schedulers stand for election.",
                 |leader, _, Rivals(has_rivals), _| leader.has_rivals = has_rivals,
+            )
+            .on_local(
+                "The limits of the teams, and their use.",
+                |leader, _, TeamsChanged(teams), context| leader.feed(Input::Teams(teams), context),
             )
             .on_local(
                 "The roles or users of the groups have changed.",

@@ -71,6 +71,11 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "Tasks that count as ended without a word from their agents, and are killed if they return.",
     ),
     Description::gauge(
+        "scheduler/teams_above_disk_limit",
+        "scheduler_teams_above_disk_limit",
+        "Teams whose volumes, results and uploads exceed their limit.",
+    ),
+    Description::gauge(
         "scheduler/state_unusable",
         "scheduler_state_unusable",
         "1 if this scheduler could not take over, because its key or version doesn't fit the state.",

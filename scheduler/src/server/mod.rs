@@ -6,6 +6,7 @@
 //! | `Leader`, in the elected one | feeds the core of `scheduler-core`, and stores its writes in the [`Store`] | `Submit`, `Follow`, `Abdicate`, `Rivals`, `Reported`, `Introduced`, `ListProxies`, the networks' `Report` |
 //! | `Batches`, in the elected one | feeds the core of `scheduler-batch`, and stores its writes in the same store | `BatchCall`, `PoolEvent`, the agents' `Holdings` and `Found` |
 //! | `PoolFramework`, for each role with batches | is that role's framework | `PoolCall` |
+//! | `Teams`, in the elected one | keeps the table of teams, and sends it to `Leader` and `Batches` | the agents' `Measured` |
 //! | `UploadStore`, in each process | keeps the uploads on this server's disk | `Put`, `Keep`, `ListWanted`, `Read`, `Verify` |
 
 mod batches;
@@ -21,6 +22,7 @@ mod options;
 mod probe;
 mod proxies;
 pub mod store;
+mod teams;
 pub mod uploads;
 mod view;
 mod workload_metrics;
@@ -218,10 +220,14 @@ fn start_uploads(
             scheduler_role: options.core.role.clone(),
             group_roles: options.core.groups.roles.clone(),
         },
+        teams: Arc::clone(&view.teams),
+        team_bytes: Arc::clone(&view.upload_bytes),
         named: Box::new(move || {
             view.is_leading().then(|| {
-                let mut named = uploads::named_by(&view.snapshot());
-                named.extend(view.batch_uploads.load().iter().cloned());
+                let mut named = uploads::Named::by(&view.snapshot());
+                named
+                    .in_use
+                    .extend(view.batch_uploads.load().iter().cloned());
                 named
             })
         }),

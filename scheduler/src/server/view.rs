@@ -1,12 +1,13 @@
 //! The data that the actors publish for the threads that serve HTTP.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::UNIX_EPOCH;
 
 use arc_swap::ArcSwapOption;
 use daemon::{Authorization, SharedSnapshot};
+use extensions::team_usage::UsageTable;
 use model::uploads::Upload;
 use runtime::metrics::Metrics;
 use scheduler_core::Timestamp;
@@ -27,6 +28,10 @@ pub(super) struct View {
     pub(super) snapshot: SharedSnapshot<State>,
     /// The uploads of the detached batches.
     pub(super) batch_uploads: SharedSnapshot<BTreeSet<Upload>>,
+    /// The bytes of the uploads that count for each group.
+    pub(super) upload_bytes: SharedSnapshot<BTreeMap<String, u64>>,
+    /// The table of teams, without the use of definitions.
+    pub(super) teams: SharedSnapshot<UsageTable>,
     /// The URL of the master, while the framework is subscribed.
     pub(super) master_url: ArcSwapOption<String>,
     pub(super) health: Health,
@@ -41,6 +46,8 @@ impl View {
             principal: options.core.principal.clone(),
             snapshot: SharedSnapshot::default(),
             batch_uploads: SharedSnapshot::default(),
+            upload_bytes: SharedSnapshot::default(),
+            teams: SharedSnapshot::default(),
             master_url: ArcSwapOption::empty(),
             health: Health::default(),
             is_leading: AtomicBool::new(false),
@@ -49,6 +56,7 @@ impl View {
         daemon::metrics::describe(metrics, super::workload_metrics::DESCRIPTIONS);
         // Followers have these too, although only a leader has streams.
         metrics.gauge("scheduler/event_streams");
+        metrics.gauge("scheduler/teams_above_disk_limit");
         daemon::metrics::describe(metrics, super::batches::metrics::DESCRIPTIONS);
         super::batches::metrics::Gauges::new(metrics);
         metrics.counter("scheduler/event_streams_refused");
@@ -112,6 +120,10 @@ impl View {
 impl Backend for View {
     fn snapshot(&self) -> Arc<State> {
         self.snapshot.load_full()
+    }
+
+    fn teams(&self) -> Arc<UsageTable> {
+        self.teams.load_full()
     }
 
     fn rights(&self, principal: Option<&str>) -> Rights {

@@ -9,6 +9,7 @@ mod instances;
 mod master;
 mod overview;
 mod rollout;
+mod teams;
 mod workload;
 mod workloads;
 
@@ -31,7 +32,7 @@ use crate::{DETAILS, Route, audit, with_call};
 type Page = fn(&Visit<'_>, &[&str]) -> Result<Response, Error>;
 
 /// The path, function and summary of each page. All below `ui` are names of services and jobs.
-const PAGES: [(&str, Page, &str); 8] = [
+const PAGES: [(&str, Page, &str); 9] = [
     (
         "",
         overview::overview,
@@ -53,6 +54,11 @@ const PAGES: [(&str, Page, &str); 8] = [
         "summary",
         overview::summary,
         "Lists the most urgent services and jobs, for the master's front page.",
+    ),
+    (
+        "teams",
+        teams::page,
+        "Shows what each team holds, and its limits.",
     ),
     ("ui", workload::page, "Shows a service or job."),
     (

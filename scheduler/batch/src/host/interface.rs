@@ -1,8 +1,10 @@
 //! The inputs and effects of the [`Host`](super::Host).
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use extensions::results::{Found, Holdings, Review, Survey};
+use extensions::team_usage::UsageTable;
 use messages::v1::master::response::GetAgents;
 use messages::v1::quota::QuotaConfig;
 use messages::v1::{Offer, OfferId, TaskInfo, TaskStatus};
@@ -60,6 +62,8 @@ pub enum Input {
     Holdings(SocketAddr, Holdings),
     /// The answer to [`Effect::Survey`].
     Found(SocketAddr, Found),
+    /// The limits of the teams, and their use.
+    Teams(Arc<UsageTable>),
     /// Time has passed. One must follow each group of other inputs.
     Tick,
 }

@@ -31,8 +31,10 @@ mod tests;
 mod updates;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
+use extensions::team_usage::UsageTable;
 use messages::v1::TaskStatus;
 use model::uploads::Upload;
 use runtime_core::Env;
@@ -76,6 +78,7 @@ pub struct Host {
     tombstones: BTreeMap<BatchId, Duration>,
     pools: BTreeMap<PoolKey, Pool>,
     agents: Agents,
+    teams: Arc<UsageTable>,
     recovery: Recovery,
     /// The batches that have changed since they were last settled.
     touched: BTreeSet<BatchId>,
@@ -122,6 +125,7 @@ impl Host {
                 .map(|(key, id)| (key, Pool::new(Some(id), now)))
                 .collect(),
             agents: Agents::new(is_restored, now),
+            teams: Arc::default(),
             recovery: Recovery::new(&stored.batches, is_restored),
             touched: BTreeSet::new(),
             wakes: BTreeSet::new(),
@@ -158,6 +162,7 @@ impl Host {
             Input::Agents(list) => self.agents_listed(list),
             Input::Holdings(agent, holdings) => self.holdings_reported(agent, holdings, effects),
             Input::Found(agent, found) => self.tasks_found(agent, found, effects),
+            Input::Teams(teams) => self.teams = teams,
             Input::Tick => self.tick(effects),
         }
     }

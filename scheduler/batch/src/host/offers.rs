@@ -8,6 +8,7 @@ use extensions::Extension;
 use messages::v1::{Offer, TaskInfo};
 use model::Quantities;
 
+use super::admission::check_disk;
 use super::agents::Agents;
 use super::batch::Batch;
 use super::room::Hold;
@@ -52,7 +53,8 @@ impl Host {
         let Some(pool) = self.pools.get_mut(key).filter(|it| it.is_subscribed()) else {
             return;
         };
-        if pool.queue.is_empty() || self.recovery.is_active() {
+        let is_over_limit = check_disk(&self.teams, key).is_err();
+        if pool.queue.is_empty() || self.recovery.is_active() || is_over_limit {
             pool.is_suppressed = true;
             call(Call::Suppress);
             return call(Call::Decline(offers.into_iter().map(|it| it.id).collect()));
@@ -127,7 +129,7 @@ impl Round<'_> {
     /// Places one command of a batch.
     fn serve(&mut self, batch: &mut Batch, scheduler: &str, now: Duration) -> Turn {
         let (needs, mut placed) = (batch.header.needs.clone(), None);
-        let hold = self.hold.as_ref().filter(|it| it.class != needs.text());
+        let hold = self.hold.as_ref().filter(|it| it.binds(batch, now));
         let (offers, rooms, used) = (self.offers, &mut self.rooms, &self.used);
         let is_personal = batch.header.is_confined && batch.commands.settings().user.is_some();
         let is_too_old = |offer: &Offer| {
@@ -150,7 +152,9 @@ impl Round<'_> {
             .commands
             .place_some(&batch.tasks, offers, 1, now, take);
         let Some((run, index, resources)) = placed else {
-            let mut open = offers.iter().zip(&self.rooms).filter(|it| is_open(it.0));
+            // A later batch with the same needs may be short enough to borrow held room.
+            let lends = hold.is_some_and(Hold::lends_room);
+            let mut open = (offers.iter().zip(&self.rooms)).filter(|it| lends || is_open(it.0));
             let has_room = open.any(|it| it.1.clone().take(needs.resources()).is_some());
             return if has_room { Turn::Passed } else { Turn::NoRoom };
         };

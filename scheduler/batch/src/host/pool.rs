@@ -8,6 +8,7 @@ use model::claims::{ClaimReport, Claims};
 use model::{AgentId, FrameworkId, TaskId};
 use tracing::{info, warn};
 
+use super::admission::check_disk;
 use super::batch::Batch;
 use super::queue::{Line, Queue, QueueEntry, Rank};
 use super::room::Hold;
@@ -268,7 +269,7 @@ impl Host {
 
     /// Makes the calls of all frameworks that are due, and removes the idle ones.
     pub(super) fn tend_pools(&mut self, effects: &mut Vec<Effect>) {
-        let (now, batches, may_launch) = (self.now, &self.batches, !self.recovery.is_active());
+        let (now, batches) = (self.now, &self.batches);
         let unstored = &mut self.unstored;
         self.pools.retain(|key, pool| {
             let mut call = |call| effects.push(Effect::Call(key.clone(), call));
@@ -292,6 +293,8 @@ impl Host {
                     return false;
                 }
                 Connection::Subscribed => {
+                    let is_within_limit = check_disk(&self.teams, key).is_ok();
+                    let may_launch = is_within_limit && !self.recovery.is_active();
                     let kills = pool.due_kills(now);
                     if !kills.is_empty() {
                         // The next leader must know why these tasks have ended.
@@ -303,7 +306,7 @@ impl Host {
                         .for_each(&mut call);
                     if pool.next_claims <= now {
                         pool.next_claims = now + CLAIM_INTERVAL;
-                        pool.renew_claims(&key.role, batches)
+                        pool.renew_claims(&key.role, batches, is_within_limit)
                             .into_iter()
                             .for_each(call);
                     }

@@ -103,6 +103,11 @@ impl Queue {
         from_first.take_while(move |(line, _)| line.class == class)
     }
 
+    /// Iterates over all batches.
+    pub(super) fn batches(&self) -> impl Iterator<Item = BatchId> {
+        self.lines.values().flatten().map(|it| it.id)
+    }
+
     /// Iterates over the batches with these needs.
     pub(super) fn batches_of<'a>(&'a self, class: &'a str) -> impl Iterator<Item = BatchId> {
         self.lines_of(class).flat_map(|it| it.1).map(|it| it.id)

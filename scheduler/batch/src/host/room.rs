@@ -2,6 +2,7 @@
 //!
 //! A claim collects a pool's fair share from other frameworks. Within the pool, small commands would take each part
 //! that becomes free. So the pool holds one agent, and a part of its quota, for the oldest batch that can't start.
+//! Commands that end before it could start anyway may borrow that room.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,6 +25,9 @@ const MAX_CLAIMED: usize = 100;
 /// Time for which a batch has run nothing before room is held for it.
 const HOLD_DELAY: Duration = Duration::from_secs(5);
 
+/// Time for the launch and the kill of a command that borrows held room, beside its time limit.
+const BACKFILL_MARGIN: Duration = Duration::from_secs(10);
+
 type Batches = BTreeMap<BatchId, Batch>;
 
 /// The room that batches with other needs leave to one batch.
@@ -31,8 +35,10 @@ type Batches = BTreeMap<BatchId, Batch>;
 pub(super) struct Hold {
     batch: BatchId,
     /// The text of its needs.
-    pub(super) class: String,
+    class: String,
     agent: String,
+    /// The time by which the pool's tasks on that agent have made room, if their time limits tell.
+    starts_by: Option<Duration>,
     /// The most that the pool's tasks may use, for each resource that its quota limits.
     budget: BTreeMap<String, f64>,
 }
@@ -40,6 +46,20 @@ pub(super) struct Hold {
 impl Hold {
     pub(super) fn limits_use(&self) -> bool {
         !self.budget.is_empty()
+    }
+
+    pub(super) const fn lends_room(&self) -> bool {
+        self.starts_by.is_some()
+    }
+
+    /// Returns whether a batch must leave the room: it has other needs, and its commands may not end in time.
+    pub(super) fn binds(&self, batch: &Batch, now: Duration) -> bool {
+        let length = batch.commands.max_task_time();
+        let end = length.map(|it| it.saturating_add(now + BACKFILL_MARGIN));
+        let ends_in_time = end
+            .zip(self.starts_by)
+            .is_some_and(|(end, start)| end <= start);
+        self.class != batch.header.needs.text() && !ends_in_time
     }
 
     /// Returns whether a command with other needs may start on an offer, while the pool's tasks have `used`.
@@ -137,20 +157,62 @@ impl Pool {
             reachable += own.get(agent).unwrap_or(&Quantities::new());
             // A change of the agent would give up what was collected there.
             let preference = (held.is_some_and(|it| it.agent == agent), free.get("cpus"));
-            reachable.contains(&needs).then_some((preference, agent))
+            reachable
+                .contains(&needs)
+                .then_some((preference, agent, free))
         });
+        let (_, agent, free) = candidates.max_by_key(|it| (it.0, it.1))?;
         Some(Hold {
             batch: batch.id,
             class: batch.header.needs.text().to_owned(),
-            agent: candidates.max()?.1.to_owned(),
+            agent: agent.to_owned(),
+            starts_by: self.time_to_free(agent, needs.clone() - &free, batches),
             budget,
         })
     }
 
+    /// Returns the time by which the pool's tasks with time limits have freed these amounts of an agent.
+    fn time_to_free(
+        &self,
+        agent: &str,
+        mut missing: Quantities,
+        batches: &Batches,
+    ) -> Option<Duration> {
+        let mut ends = Vec::new();
+        for batch in self.running.iter().filter_map(|it| batches.get(it)) {
+            if let Some(length) = batch.commands.max_task_time() {
+                let tasks = batch.tasks.iter().filter(|(_, it)| it.agent == agent);
+                ends.extend(tasks.map(|(_, it)| (it.launched.saturating_add(length), batch)));
+            }
+        }
+        ends.sort_by_key(|it| it.0);
+        ends.into_iter().find_map(|(end, batch)| {
+            missing -= &batch.header.needs.resources().quantities();
+            missing.is_empty().then_some(end)
+        })
+    }
+
+    /// Returns the longest time limit of the waiting batches, if each has one. Any of them may take an offer.
+    fn max_seconds(&self, batches: &Batches) -> Option<u32> {
+        let mut waiting = self.queue.batches().filter_map(|it| batches.get(&it));
+        let longest = waiting.try_fold(Duration::ZERO, |longest, it| {
+            Some(longest.max(it.commands.max_task_time()?))
+        });
+        longest?.as_secs().try_into().ok()
+    }
+
     /// Claims room for the first classes of the queue. Returns the call if that changes the claims.
-    pub(super) fn renew_claims(&mut self, role: &Role, batches: &Batches) -> Option<Call> {
-        let mut claims = Claims::default();
-        for head in self.heads(batches) {
+    pub(super) fn renew_claims(
+        &mut self,
+        role: &Role,
+        batches: &Batches,
+        may_launch: bool,
+    ) -> Option<Call> {
+        let (mut claims, max_seconds) = (Claims::default(), self.max_seconds(batches));
+        for head in self
+            .heads(batches)
+            .filter(|it| may_launch && it.commands.may_claim())
+        {
             let (needs, class) = (head.header.needs.resources(), head.header.needs.text());
             let wanted: usize = (self.queue.batches_of(class).take(MAX_CLAIMED))
                 .filter_map(|it| batches.get(&it))
@@ -159,6 +221,7 @@ impl Pool {
             let mut claim = Claim::new(role.clone(), needs.quantities());
             claim.count = u32::try_from(wanted.min(MAX_CLAIMED)).unwrap_or(1);
             claim.agents = AgentSet::Except(head.commands.unusable_agents());
+            claim.max_seconds = max_seconds;
             claims = claims.with(class, claim);
         }
         self.report

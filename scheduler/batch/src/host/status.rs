@@ -3,6 +3,7 @@
 use scheduler_core::Timestamp;
 
 use super::Host;
+use super::admission::check_disk;
 use super::batch::Batch;
 use super::pool::Connection;
 use crate::api::{BatchStatus, CommandStatus, Counts, Cursor, MAX_PAGE, Results, State, Wait};
@@ -88,6 +89,9 @@ impl Host {
             Connection::Subscribing => return Some(Wait::NoMaster),
             Connection::Subscribed if self.recovery.is_active() => return Some(Wait::Recovering),
             Connection::Subscribed => {}
+        }
+        if let Err(reason) = check_disk(&self.teams, &batch.pool) {
+            return Some(Wait::for_limit(reason));
         }
         batch.commands.wait(&batch.tasks).or_else(|| {
             let place = batch.queued.as_ref()?;

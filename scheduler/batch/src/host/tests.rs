@@ -635,3 +635,45 @@ fn the_status_tells_of_a_preemption_and_the_next_run_is_marked() {
     let preemptions = Site::start(site.records).status(0).preemptions.unwrap();
     assert_eq!((preemptions.runs, preemptions.lost_millis), (1, 7000));
 }
+
+#[test]
+fn short_commands_borrow_the_room_that_is_held_for_a_large_one() {
+    for (timeout, expected) in [(Some(60), "b2-1"), (Some(595), ""), (None, "")] {
+        let mut site = Site::with(&[]);
+        let submit = |site: &mut Site, id, cpus, timeout: Option<u64>| {
+            let mut batch = submission(id, 1, cpus);
+            batch.settings.timeout = timeout.map(Duration::from_secs);
+            site.ask(Request::Submit(Box::new(batch))).unwrap();
+        };
+        submit(&mut site, 0, 2, Some(600));
+        site.subscribe();
+        assert_eq!(names(&site.offer(4)), "b0-1");
+        submit(&mut site, 1, 4, None);
+        submit(&mut site, 2, 1, timeout);
+        site.list(Some(2));
+        assert_eq!(names(&site.offer(2)), expected);
+    }
+}
+
+#[test]
+fn commands_beyond_a_limit_of_the_team_wait_and_cost_no_attempt() {
+    let mut site = Site::with(&[(4, 1)]);
+    let tasks = site.offer(4);
+    let refusal = TaskStatus {
+        state: TaskState::TaskDropped.into(),
+        reason: Some(Reason::TaskUnauthorized.into()),
+        message: Some("too many".to_owned()),
+        ..Default::default()
+    };
+    site.update(&tasks[1..], refusal);
+    let wait = site.status(0).wait.unwrap().to_string();
+    assert!(wait.contains("too many"), "{wait}");
+    assert!(site.offer(4).is_empty());
+
+    site.end(&tasks[..1], TaskState::TaskFinished);
+    assert_eq!(names(&site.offer(4)), "b0-2");
+    site.wait(Duration::from_secs(5));
+    assert!(!site.host.batches[&BatchId(0)].commands.may_claim());
+    assert_eq!(names(&site.offer(4)), "b0-3");
+    assert_eq!(site.status(0).counts.failed, 0);
+}

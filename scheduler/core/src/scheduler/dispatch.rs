@@ -104,6 +104,7 @@ impl Scheduler {
                 // The known agents and quotas were filtered by the former roles.
                 agents.expire_list(turn.now);
             }
+            Input::Teams(teams) => self.settings.set_teams(teams),
             Input::Tick => {
                 while let Some(timer) = turn.timers.pop_due(turn.now) {
                     self.dispatch_timer(timer, turn);
@@ -163,7 +164,10 @@ impl Scheduler {
                 name,
                 arguments,
                 env,
-            } => return runs::trigger(store, &name, arguments, env, turn.now),
+            } => {
+                runs::check_team(store, &self.settings, &name)?;
+                return runs::trigger(store, &name, arguments, env, turn.now);
+            }
             Request::MarkSuccess(name) => runs::mark_success(store, &name, turn)?,
             Request::KillRuns(name) => runs::kill_all(store, &name, turn)?,
             Request::PutSecret(name, value) => {

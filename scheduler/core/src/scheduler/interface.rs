@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use extensions::images::{Release, Released, Resolve, Resolved};
+use extensions::team_usage::UsageTable;
 use messages::v1::master::response::get_agents;
 use messages::v1::offer::Operation;
 use messages::v1::quota::QuotaConfig;
@@ -66,6 +68,8 @@ pub enum Input {
     Tasks(Vec<Task>),
     /// Changed settings of the groups. The framework must then have the new [roles](super::Scheduler::roles).
     Groups(Groups),
+    /// The limits of the teams, and their use beside their definitions.
+    Teams(Arc<UsageTable>),
     /// The end of a batch, or the time of [the next timer](super::Scheduler::next_tick).
     Tick,
 }

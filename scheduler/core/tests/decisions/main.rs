@@ -31,6 +31,7 @@ mod routers;
 mod seeds;
 mod sharing;
 mod spreading;
+mod teams;
 mod triggers;
 mod udp_and_loopback;
 mod volume_moves;

@@ -23,6 +23,7 @@ use self::metrics::Gauges;
 use super::Options;
 use super::candidate::Failed;
 use super::store::Store;
+use super::teams::TeamsChanged;
 use super::view::View;
 
 /// The name of a write in introspection and traces.
@@ -181,6 +182,12 @@ impl Actor for Batches {
         declaration
             .on_local("A client's request about detached batches.", Self::serve)
             .on_local("An event of a role's framework.", Self::pool_event)
+            .on_local(
+                "The limits of the teams, and their use.",
+                |batches, _, TeamsChanged(teams), context| {
+                    batches.feed(Input::Teams(teams), context)
+                },
+            )
             .on(
                 "The results that an agent keeps.",
                 |batches, from, holdings: Holdings, context| {

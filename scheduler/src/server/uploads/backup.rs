@@ -1,5 +1,6 @@
 //! Copies uploads between a work directory and a backup.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -7,13 +8,13 @@ use model::uploads::Upload;
 use scheduler_core::state::State;
 
 use super::disk::read_verified;
-use super::{Disk as _, Folder, named_by};
+use super::{Disk as _, Folder, Named};
 
 /// Copies the uploads that a state names, unless the destination has them intact. Returns those that have failed.
 pub fn copy(state: &State, from: &Path, to: &Path) -> Vec<(Upload, io::Error)> {
     let (from, to) = (Folder::within(from), Folder::within(to));
     let mut failures = Vec::new();
-    for upload in named_by(state) {
+    for upload in wanted(state, &from) {
         if read_verified(&to, &upload, |_, _| Ok(())).is_ok() {
             continue;
         }
@@ -36,5 +37,12 @@ pub fn verify(state: &State, parent: &Path) -> Vec<(Upload, io::Result<PathBuf>)
         let path = verified.map(|()| relative.path(&upload));
         (upload, path)
     };
-    named_by(state).into_iter().map(check).collect()
+    wanted(state, &folder).into_iter().map(check).collect()
+}
+
+/// Returns the uploads that a backup should have. A short disk may have removed those of old versions.
+fn wanted(state: &State, folder: &Folder) -> BTreeSet<Upload> {
+    let mut named = Named::by(state);
+    named.of_old_versions.retain(|it| folder.path(it).exists());
+    named.all()
 }

@@ -9,6 +9,7 @@ use thiserror::Error;
 use tracing::{info, warn};
 use uploads::Hashing;
 
+use super::Named;
 use super::disk::{Disk, read_verified};
 use super::metrics::StoreMetrics;
 
@@ -24,6 +25,9 @@ const MIN_FREE_BYTES: u64 = 512 << 20;
 /// Number of rounds without a part after which an incomplete upload is removed.
 const STALL_ROUNDS: u32 = 12;
 
+/// Number of rounds after a client's request in which a short disk keeps a spare upload. `mesos run` renews its uploads sooner.
+const FRESH_ROUNDS: u32 = 36;
+
 /// The reason why a store refuses a part.
 #[derive(Debug, Error)]
 pub enum PutError {
@@ -38,6 +42,9 @@ pub enum PutError {
          uploads then go within an hour, or ask an administrator to raise the schedulers' --max_group_uploads_size"
     )]
     GroupFull(Bytes),
+    /// The owner is a team that has too little disk space left. The text says so.
+    #[error("{0}")]
+    TeamFull(String),
     /// All owners together have reached the limit.
     #[error("the cluster has {MAX_UPLOADS} uploads: remove services, jobs or batches")]
     StoreFull,
@@ -57,11 +64,15 @@ pub(super) struct Holdings {
     disk: Box<dyn Disk>,
     complete: BTreeMap<Upload, Lifetime>,
     incoming: BTreeMap<Upload, Incoming>,
+    /// The spare uploads, as the leader has last told them.
+    spare: BTreeSet<Upload>,
     grace_rounds: u32,
 }
 
 #[derive(Default)]
 struct Lifetime {
+    /// Whether a definition or a batch has named it since a client's latest request. Only the leader knows that.
+    was_named: bool,
     /// The rounds for which a client's latest request still makes the upload wanted.
     leased_rounds: u32,
     /// The rounds since the leader last wanted it.
@@ -85,6 +96,7 @@ impl Holdings {
             disk,
             complete,
             incoming: BTreeMap::new(),
+            spare: BTreeSet::new(),
             grace_rounds,
         })
     }
@@ -101,12 +113,73 @@ impl Holdings {
         self.incoming.get(upload).map_or(0, |it| it.hash.written())
     }
 
-    /// Checks that a client may add an upload. An incomplete one counts with its whole size.
-    pub(super) fn check_limits(
-        &self,
-        upload: &Upload,
-        max_group_bytes: u64,
-    ) -> Result<(), PutError> {
+    pub(super) const fn spare(&self) -> &BTreeSet<Upload> {
+        &self.spare
+    }
+
+    pub(super) fn set_spare(&mut self, spare: BTreeSet<Upload>) {
+        self.spare = spare;
+    }
+
+    /// Finds the spare uploads on the leader. Returns the bytes of those that count for each group.
+    pub(super) fn review(&mut self, named: &Named) -> BTreeMap<String, u64> {
+        self.spare = &named.of_old_versions - &named.in_use;
+        let mut counted: Vec<_> = self.incoming.keys().collect();
+        for (upload, lifetime) in &mut self.complete {
+            let is_in_use = named.in_use.contains(upload);
+            lifetime.was_named |= is_in_use || self.spare.contains(upload);
+            if lifetime.was_named && !is_in_use {
+                self.spare.insert(upload.clone());
+            } else if is_in_use || lifetime.leased_rounds > 0 {
+                counted.push(upload);
+            }
+        }
+        let mut bytes = BTreeMap::<_, u64>::new();
+        for upload in counted {
+            if let Some(group) = upload.group() {
+                *bytes.entry(group.to_owned()).or_default() += upload.archive().bytes();
+            }
+        }
+        bytes
+    }
+
+    /// Removes spare uploads until the disk has room for `bytes` more, unless all of them are too few for those.
+    /// The group with most loses its largest first.
+    pub(super) fn make_room(&mut self, bytes: u64) {
+        let Some(free) = self
+            .disk
+            .free_bytes()
+            .ok()
+            .filter(|_| !self.spare.is_empty())
+        else {
+            return;
+        };
+        let mut missing = (MIN_FREE_BYTES + bytes).saturating_sub(free);
+        let is_stale =
+            |it: &Lifetime| it.leased_rounds <= self.grace_rounds.saturating_sub(FRESH_ROUNDS);
+        let present = (self.spare.iter()).filter(|it| self.complete.get(*it).is_some_and(is_stale));
+        if missing == 0 || (bytes > 0 && total_bytes(present.clone()) < missing) {
+            return;
+        }
+        let mut by_size: Vec<_> = present.collect();
+        by_size.sort_by_key(|it| it.archive().bytes());
+        // Each upload ranks by the bytes that its group has left when its turn comes.
+        let (mut sums, mut ranked) = (BTreeMap::<_, u64>::new(), BTreeSet::new());
+        for upload in by_size {
+            let sum = sums.entry(upload.group()).or_default();
+            *sum += upload.archive().bytes();
+            ranked.insert((*sum, upload.clone()));
+        }
+        while missing > 0
+            && let Some((_, upload)) = ranked.pop_last()
+        {
+            missing = missing.saturating_sub(upload.archive().bytes());
+            self.remove(&upload, "the disk is short, and only old versions name it");
+        }
+    }
+
+    /// Checks that a client may add an upload, and makes room for it. An incomplete one counts with its whole size.
+    pub(super) fn admit(&mut self, upload: &Upload, max_group_bytes: u64) -> Result<(), PutError> {
         if self.received(upload) > 0 {
             return Ok(());
         }
@@ -123,6 +196,7 @@ impl Holdings {
         if all().count() > MAX_UPLOADS {
             return Err(PutError::StoreFull);
         }
+        self.make_room(upload.archive().bytes());
         self.check_space(upload)
     }
 
@@ -209,7 +283,7 @@ impl Holdings {
         };
         *lifetime = Lifetime {
             leased_rounds: self.grace_rounds,
-            unwanted_rounds: 0,
+            ..Lifetime::default()
         };
         true
     }
@@ -314,6 +388,61 @@ mod tests {
         assert_eq!(open().read(&upload, 1).unwrap(), b"bcd");
     }
 
+    /// A disk with room for ten bytes of uploads.
+    struct Small(Folder);
+
+    impl Disk for Small {
+        fn recover(&self) -> io::Result<Vec<Upload>> {
+            self.0.recover()
+        }
+
+        fn write(&self, upload: &Upload, offset: u64, part: &[u8]) -> io::Result<()> {
+            self.0.write(upload, offset, part)
+        }
+
+        fn complete(&self, upload: &Upload) -> io::Result<()> {
+            self.0.complete(upload)
+        }
+
+        fn read(&self, upload: &Upload, offset: u64) -> io::Result<Vec<u8>> {
+            self.0.read(upload, offset)
+        }
+
+        fn remove(&self, upload: &Upload) -> io::Result<()> {
+            self.0.remove(upload)
+        }
+
+        fn free_bytes(&self) -> io::Result<u64> {
+            Ok(MIN_FREE_BYTES + 10 - total_bytes(self.0.recover()?.iter()))
+        }
+    }
+
+    #[test]
+    fn only_old_versions_count_for_no_team_and_make_way_on_a_short_disk() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut holdings =
+            Holdings::recover(Box::new(Small(Folder::within(folder.path()))), 1).unwrap();
+        let [current, older, oldest] = [&b"abcd"[..], b"ab", b"abc"].map(|content| {
+            let upload = upload("shop", content);
+            holdings.add_part(&upload, 0, content).unwrap();
+            upload
+        });
+        let named = Named {
+            in_use: [current.clone()].into(),
+            of_old_versions: [current.clone(), older.clone(), oldest.clone()].into(),
+        };
+        assert_eq!(holdings.review(&named)["shop"], 4);
+        for (bytes, kept) in [
+            (1, [true; 3]),
+            (2, [true, true, false]),
+            (99, [true, true, false]),
+            (6, [true, false, false]),
+        ] {
+            holdings.make_room(bytes);
+            assert_eq!([&current, &older, &oldest].map(|it| holdings.has(it)), kept);
+        }
+    }
+
     #[test]
     fn the_reserve_is_no_free_space() {
         let folder = tempfile::tempdir().unwrap();
@@ -331,8 +460,7 @@ mod tests {
         holdings
             .add_part(&upload("shop", b"abcd"), 0, b"a")
             .unwrap();
-        let fits =
-            |group, content: &[u8]| holdings.check_limits(&upload(group, content), 6).is_ok();
+        let mut fits = |group, content: &[u8]| holdings.admit(&upload(group, content), 6).is_ok();
         assert!(fits("shop", b"abcd") && fits("shop", b"12") && fits("blog", b"123"));
         assert!(!fits("shop", b"123"));
     }

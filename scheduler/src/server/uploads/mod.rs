@@ -6,6 +6,9 @@
 //!    client has sent lately. It copies those that it lacks, and removes those that were long unwanted.
 //! 4. Agents read from any server, if the role of their task allows it (`readers.rs`).
 //!
+//! An upload is *spare* if only old versions name it, or have named it. It counts for no team, and a server whose disk
+//! is short removes it.
+//!
 //! Uploads never change, so servers have nothing to agree on. Waits count rounds, and a round needs a leader. So no
 //! outage and no step of a clock removes an upload.
 
@@ -17,10 +20,14 @@ mod readers;
 mod route;
 mod store;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
+use daemon::SharedSnapshot;
+use extensions::team_usage::UsageTable;
 use model::uploads::{KEEP_LABEL, Upload};
+use scheduler_core::Name;
+use scheduler_core::spec::Task;
 use scheduler_core::state::State;
 
 pub use disk::{Disk, Folder};
@@ -43,28 +50,60 @@ pub struct Settings {
     /// The roles that may read each group's uploads.
     pub readers: Readers,
     /// Returns the uploads that definitions name, or `None` unless this scheduler leads.
-    pub named: Box<dyn Fn() -> Option<BTreeSet<Upload>> + Send>,
+    pub named: Box<dyn Fn() -> Option<Named> + Send>,
+    /// The limits of the teams.
+    pub teams: SharedSnapshot<UsageTable>,
+    /// Receives the bytes that count for each group, while this scheduler leads.
+    pub team_bytes: SharedSnapshot<BTreeMap<String, u64>>,
 }
 
-/// Returns the uploads of all batches, and of all kept versions, since a rollback may need any of them.
-pub fn named_by(state: &State) -> BTreeSet<Upload> {
-    let mut named: BTreeSet<_> = state.batch_uploads.iter().cloned().collect();
-    for workload in state.workloads.values() {
-        let revisions = workload.revisions.values().chain([&workload.current]);
-        for spec in revisions.map(|it| &it.spec) {
-            named.extend(
-                spec.task
-                    .files
-                    .iter()
-                    .filter_map(|it| it.upload(&workload.name)),
-            );
-            let kept = spec
-                .task
-                .labels
-                .get(KEEP_LABEL)
-                .and_then(|it| it.parse().ok());
-            named.extend(kept.and_then(|it| Upload::new(Some(workload.name.top_group()), it).ok()));
+/// The uploads that a state names.
+#[derive(Debug, Default)]
+pub struct Named {
+    /// Those of batches, and of the versions that are current, run, or are the fallback of a rollout.
+    pub in_use: BTreeSet<Upload>,
+    /// Those of the other kept versions, which only a rollback needs.
+    pub of_old_versions: BTreeSet<Upload>,
+}
+
+impl Named {
+    /// Reads them from a state.
+    pub fn by(state: &State) -> Self {
+        let mut named = Self::default();
+        named.in_use.extend(state.batch_uploads.iter().cloned());
+        for workload in state.workloads.values() {
+            let defined = [workload.current.version, workload.serving().version];
+            let defined = defined.into_iter().chain(workload.stable);
+            let running = workload.tasks().map(|it| it.version);
+            let in_use: BTreeSet<_> = (defined.filter(|_| !workload.is_removed))
+                .chain(running)
+                .collect();
+            for revision in workload.revisions.values().chain([&workload.current]) {
+                let uploads = uploads_of(&workload.name, &revision.spec.task);
+                if in_use.contains(&revision.version) {
+                    named.in_use.extend(uploads);
+                } else {
+                    named.of_old_versions.extend(uploads);
+                }
+            }
         }
+        named
     }
-    named
+
+    /// Returns both kinds.
+    pub fn all(&self) -> BTreeSet<Upload> {
+        &self.in_use | &self.of_old_versions
+    }
+}
+
+/// Returns the uploads of all batches, and of all kept versions.
+pub fn named_by(state: &State) -> BTreeSet<Upload> {
+    Named::by(state).all()
+}
+
+fn uploads_of(name: &Name, task: &Task) -> impl Iterator<Item = Upload> {
+    let kept = task.labels.get(KEEP_LABEL).and_then(|it| it.parse().ok());
+    let kept = kept.and_then(|it| Upload::new(Some(name.top_group()), it).ok());
+    let files = task.files.iter().filter_map(|it| it.upload(name));
+    files.chain(kept)
 }

@@ -85,7 +85,9 @@ async fn put(
         .map_err(|_| (503, "the scheduler is stopping".to_owned()))?;
     result.map_err(|error| match error {
         PutError::Mismatch => (422, error.to_string()),
-        PutError::GroupFull(_) | PutError::StoreFull => (403, error.to_string()),
+        PutError::GroupFull(_) | PutError::TeamFull(_) | PutError::StoreFull => {
+            (403, error.to_string())
+        }
         PutError::DiskFull | PutError::Disk(_) => (507, error.to_string()),
     })
 }

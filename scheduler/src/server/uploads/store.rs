@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use extensions::team_usage::{Item, megabytes};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use model::uploads::{Upload, UploadProgress};
@@ -17,11 +19,15 @@ use uploads::{Part, READ_TIMEOUT, Read, ReadRefusal, Verify, store_at};
 
 use super::holdings::{Holdings, PutError};
 use super::metrics::StoreMetrics;
-use super::{Disk, Settings};
+use super::{Disk, Named, Settings};
 use crate::server::candidate::GroupsChanged;
 
 /// Interval at which a store compares its uploads with the wanted ones.
 pub const ROUND_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The size up to which only a team's other uploads count against an upload. It may be the setting that ends the growth
+/// of a volume.
+const SMALL_MEGABYTES: f64 = 1.0;
 
 /// Maximum time for the response to [`Keep`]. The client asks again.
 const KEEP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -68,7 +74,16 @@ struct ListWanted;
 #[derive(Serialize, Deserialize)]
 struct Wanted(Option<BTreeSet<Upload>>);
 
+/// A request for the spare ones among them. The answer of a scheduler that does not lead is `None`.
+#[derive(Serialize, Deserialize)]
+struct ListSpare;
+
+#[derive(Serialize, Deserialize)]
+struct Spare(Option<BTreeSet<Upload>>);
+
 runtime::message!(
+    ListSpare = "mesos.uploads.v1.ListSpare",
+    Spare = "mesos.uploads.v1.Spare",
     Keep = "mesos.uploads.v1.Keep",
     CopyState = "mesos.uploads.v1.CopyState",
     ListWanted = "mesos.uploads.v1.ListWanted",
@@ -83,6 +98,10 @@ impl Request for ListWanted {
     type Response = Wanted;
 }
 
+impl Request for ListSpare {
+    type Response = Spare;
+}
+
 /// The actor [`uploads::STORE`].
 pub struct UploadStore {
     settings: Settings,
@@ -91,6 +110,8 @@ pub struct UploadStore {
     copying: BTreeSet<Upload>,
     /// The missing uploads whose copies have yet to begin.
     repairs: Vec<Upload>,
+    /// Whether this scheduler has led in the latest round.
+    is_leading: bool,
     metrics: StoreMetrics,
 }
 
@@ -106,6 +127,7 @@ impl UploadStore {
             settings,
             copying: BTreeSet::new(),
             repairs: Vec::new(),
+            is_leading: false,
             metrics: StoreMetrics::default(),
         })
     }
@@ -119,9 +141,7 @@ impl UploadStore {
             part,
             reply,
         } = put;
-        let allowed = self
-            .holdings
-            .check_limits(&upload, self.settings.max_group_bytes);
+        let allowed = self.admit(&upload);
         // In each case, the client may have left.
         if let Err(error) = allowed.and_then(|()| self.holdings.add_part(&upload, offset, &part)) {
             self.metrics.refused.increment();
@@ -138,7 +158,35 @@ impl UploadStore {
         }
     }
 
+    /// Checks the limits before the first part of an upload, and makes room for it.
+    fn admit(&mut self, upload: &Upload) -> Result<(), PutError> {
+        if self.holdings.received(upload) > 0 {
+            return Ok(());
+        }
+        let is_in_use = self.review().is_some_and(|it| it.in_use.contains(upload));
+        let (teams, size) = (
+            self.settings.teams.load(),
+            megabytes(upload.archive().bytes()),
+        );
+        // A lost copy of an upload in use may always be sent again.
+        let group = upload.group().filter(|_| !is_in_use);
+        if let Some((team, usage)) = group.and_then(|it| teams.get_key_value(it)) {
+            // The table may lack the latest uploads.
+            let counted = self.settings.team_bytes.load().get(team).copied();
+            let (mut usage, counted) = (usage.clone(), counted.map_or(0.0, megabytes));
+            usage[Item::Disk].used += counted - usage.stored.uploads;
+            if size <= SMALL_MEGABYTES {
+                usage[Item::Disk].used = counted;
+            }
+            (usage.check(team, Item::Disk, size)).map_err(PutError::TeamFull)?;
+        }
+        self.holdings.admit(upload, self.settings.max_group_bytes)
+    }
+
     fn keep(&mut self, from: &Pid, Keep(upload): Keep, context: &mut Context<'_, Self>) {
+        if self.is_peer(from) && self.holdings.received(&upload) == 0 {
+            self.holdings.make_room(upload.archive().bytes());
+        }
         let state = if !self.is_peer(from) {
             CopyState::Refused("its --upload_servers lacks the leader".to_owned())
         } else if self.holdings.lease(&upload) {
@@ -182,9 +230,18 @@ impl UploadStore {
 
     // === rounds ===
 
+    /// Finds the spare uploads and the bytes of each team, if this scheduler leads.
+    fn review(&mut self) -> Option<Named> {
+        let named = (self.settings.named)();
+        self.is_leading = named.is_some();
+        let bytes = self.holdings.review(named.as_ref()?);
+        self.settings.team_bytes.store(Arc::new(bytes));
+        named
+    }
+
     /// Returns the uploads that all servers should have, if this one leads.
     fn wanted(&self) -> Option<BTreeSet<Upload>> {
-        let mut wanted = (self.settings.named)()?;
+        let mut wanted = (self.settings.named)()?.all();
         wanted.extend(self.holdings.leased().cloned());
         Some(wanted)
     }
@@ -193,10 +250,25 @@ impl UploadStore {
         context.after(ROUND_INTERVAL, Self::round);
         self.holdings.expire_incoming();
         self.holdings.publish(&self.metrics);
+        self.review();
         if let Some(wanted) = self.wanted() {
+            self.holdings.make_room(0);
             return self.align_with(wanted, context);
         }
+        // An old list may have an upload that a rollback has brought back.
+        self.holdings.set_spare(BTreeSet::new());
         for &peer in &self.settings.peers {
+            context.ask(
+                &store_at(peer),
+                ListSpare,
+                ROUND_INTERVAL,
+                |store, response, _| {
+                    if let Ok(Spare(Some(spare))) = response {
+                        store.holdings.set_spare(spare);
+                        store.holdings.make_room(0);
+                    }
+                },
+            );
             context.ask(
                 &store_at(peer),
                 ListWanted,
@@ -213,7 +285,11 @@ impl UploadStore {
     fn align_with(&mut self, mut wanted: BTreeSet<Upload>, context: &mut Context<'_, Self>) {
         self.holdings.expire_unwanted(&wanted);
         wanted.retain(|it| !self.holdings.has(it));
-        self.metrics.missing.set(wanted.len() as f64);
+        let spare = self.holdings.spare();
+        self.metrics
+            .missing
+            .set(wanted.difference(spare).count() as f64);
+        wanted.retain(|it| !spare.contains(it) || self.holdings.check_space(it).is_ok());
         // Each gets its turn before any is tried again, since some may be lost for good.
         if self.repairs.is_empty() {
             self.repairs.extend(wanted);
@@ -347,6 +423,13 @@ impl Actor for UploadStore {
                 |store, from, ListWanted, context| {
                     let wanted = store.is_peer(from).then(|| store.wanted());
                     context.send(from, Wanted(wanted.flatten()));
+                },
+            )
+            .on(
+                "Lists the uploads that only old versions name.",
+                |store, from, ListSpare, context| {
+                    let tells = store.is_leading && store.is_peer(from);
+                    context.send(from, Spare(tells.then(|| store.holdings.spare().clone())));
                 },
             )
             .on_local(

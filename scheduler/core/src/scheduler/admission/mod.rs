@@ -13,6 +13,7 @@ mod parents;
 mod publishing;
 mod service_ports;
 mod steps;
+mod teams;
 
 use std::time::Duration;
 

@@ -34,6 +34,7 @@ impl Deployer<'_> {
         admission.check_group_volumes(&edits)?;
         admission.check_publishing(&edits)?;
         admission.check_job_order(&edits)?;
+        admission.check_teams(&edits)?;
         let locks = edits.locks(self.store);
         if !force && !locks.is_empty() {
             return Err(Refusal::Locked(locks));

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use extensions::team_usage::Item;
 use model::AgentId;
 
 use super::VolumeMover;
@@ -54,6 +55,14 @@ impl VolumeMover<'_> {
         existing
             .iter()
             .try_for_each(|it| check_out_of_reach(self.store, self.agents, it))?;
+        // The restore of a lost volume needs no further space.
+        let team = first.owner.name().top_group();
+        if let Some(usage) = self.settings.team_usage(team)
+            && existing.iter().all(|it| it.copies.is_empty())
+        {
+            let megabytes = import.megabytes.unwrap_or(0) as f64;
+            (usage.check(team, Item::Disk, megabytes)).map_err(Refusal::Limit)?;
+        }
         let to = import.to.or_else(|| self.destination(first));
         let begun = VolumeMove {
             id: turn.env.uuid().to_string().into(),

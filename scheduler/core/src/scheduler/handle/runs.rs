@@ -9,9 +9,9 @@ use crate::plan::runs::MAX_ACTIVE_RUNS;
 use crate::request::{Accepted, Answer, Refusal};
 use crate::scheduler::Turn;
 use crate::scheduler::admission::invalid;
-use crate::scheduler::parts::Store;
+use crate::scheduler::parts::{Settings, Store};
 use crate::state::{FinishedRun, RunResult, Runs, Stage};
-use crate::{Name, Timestamp};
+use crate::{Name, Timestamp, teams};
 
 /// Makes a run due if its time has come or its parents have finished.
 pub(crate) fn advance(store: &mut Store, name: &Name, turn: &mut Turn<'_, '_>) -> Option<()> {
@@ -26,6 +26,15 @@ pub(crate) fn advance(store: &mut Store, name: &Name, turn: &mut Turn<'_, '_>) -
         store.edit(name)?.runs = runs;
     }
     Some(())
+}
+
+/// Checks a requested run against the limits of the job's team.
+pub(crate) fn check_team(store: &Store, settings: &Settings, name: &Name) -> Result<(), Refusal> {
+    let job = store.workload(name).filter(|it| it.spec().job().is_some());
+    match job.zip(settings.team_usage(name.top_group())) {
+        Some((job, usage)) => teams::check_run(usage, store, job).map_err(Refusal::Limit),
+        None => Ok(()),
+    }
 }
 
 /// Makes a run due on request.

@@ -5,6 +5,7 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
+use extensions::team_usage::{TeamUsage, UsageTable};
 use group_network::Subnet;
 use model::Role;
 
@@ -49,6 +50,8 @@ pub struct Groups {
 pub(crate) struct Settings {
     config: Config,
     roles: BTreeSet<Role>,
+    /// The latest table of teams, without the use of definitions.
+    teams: Arc<UsageTable>,
     changes: BTreeSet<Changed>,
 }
 
@@ -78,6 +81,7 @@ impl Settings {
         Self {
             roles: config.roles(state),
             config,
+            teams: Arc::default(),
             changes: BTreeSet::new(),
         }
     }
@@ -99,6 +103,14 @@ impl Settings {
         self.roles
             .extend(volumes.filter_map(|it| self.config.role_of(it)));
         self.changes.insert(Changed::Groups);
+    }
+
+    pub(crate) fn set_teams(&mut self, teams: Arc<UsageTable>) {
+        self.teams = teams;
+    }
+
+    pub(crate) fn team_usage(&self, team: &str) -> Option<&TeamUsage> {
+        self.teams.get(team)
     }
 
     /// Returns the Unix user of a workload's group, if it has one.

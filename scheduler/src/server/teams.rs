@@ -1,0 +1,180 @@
+//! The actor that keeps the table of teams up to date. It asks the master for the limits, and the agents for the sizes
+//! of volumes and results. It asks nobody while no group is a team.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use client::cluster::Cluster;
+use client::http_client::Authorization;
+use extensions::team_usage::{self, Item, Measure, Measured, UsageTable};
+use messages::v1::master::response::GetAgents;
+use model::teams;
+use runtime::{Actor, Context, Declaration, Instant, Pid, local_message};
+use scheduler_api::Submit;
+use scheduler_core::Groups;
+use scheduler_core::access::{Client, Rights};
+use scheduler_core::request::Request;
+use scheduler_core::teams::Storage;
+use tokio::sync::oneshot;
+use tracing::{debug, warn};
+
+use super::candidate::GroupsChanged;
+use super::view::View;
+use super::{Options, leader};
+
+/// The name of the actor. With `teams`, its routes would hide that page.
+pub(super) const NAME: &str = "team-usage";
+
+/// Minimum pause between two requests for the master's table.
+const MIN_PAUSE: Duration = Duration::from_secs(2);
+
+/// The pause as a multiple of the request's duration, so that a large cluster is asked less often.
+const PAUSE_FACTOR: u32 = 20;
+
+/// The longest pause.
+const MAX_PAUSE: Duration = Duration::from_secs(30);
+
+/// Interval at which agents are asked, and the time that each agent adds to it.
+const MEASURE_INTERVAL: Duration = Duration::from_secs(8);
+const MEASURE_INTERVAL_PER_AGENT: Duration = Duration::from_millis(10);
+
+/// The author of the versions by which writers are stopped.
+const AUTHOR: &str = "the team's disk limit";
+
+/// A new table, for the actors that refuse requests by it.
+pub(super) struct TeamsChanged(pub(super) Arc<UsageTable>);
+
+local_message!(TeamsChanged = "scheduler.TeamsChanged");
+
+pub(super) struct Teams {
+    view: Arc<View>,
+    authorization: Option<Authorization>,
+    groups: Groups,
+    storage: Storage,
+    next_measurement: Option<Instant>,
+}
+
+impl Teams {
+    pub(super) fn new(options: &Options, view: Arc<View>) -> Self {
+        Self {
+            view,
+            authorization: options.login.authorization.clone(),
+            groups: options.core.groups.clone(),
+            storage: Storage::default(),
+            next_measurement: None,
+        }
+    }
+
+    fn is_team(&self, group: &str) -> bool {
+        let role = self.groups.roles.get(group);
+        role.is_some_and(|it| teams::of_role(it.as_str()) == Some(group))
+    }
+
+    fn ask_master(&mut self, context: &mut Context<'_, Self>) {
+        let url = self.view.master_url.load_full();
+        let master = url.as_ref().and_then(|it| it.split('/').nth(2));
+        let has_teams = self.groups.roles.keys().any(|it| self.is_team(it));
+        let Some(master) = master.filter(|_| has_teams) else {
+            context.after(MIN_PAUSE, Self::ask_master);
+            return;
+        };
+        let cluster = Cluster::on(context.node().clone(), master, self.authorization.clone());
+        let start = context.now();
+        let lists_agents = self.next_measurement <= Some(start);
+        let asking = async move {
+            let table = cluster.json::<UsageTable>("/master/team-usage").await?;
+            let agents = if lists_agents {
+                Some(cluster.agents().await?)
+            } else {
+                None
+            };
+            Ok::<_, client::cluster::ClusterError>((table, agents))
+        };
+        context.run(asking, move |actor, answer, context| {
+            let pause = (context.now() - start) * PAUSE_FACTOR;
+            context.after(pause.clamp(MIN_PAUSE, MAX_PAUSE), Self::ask_master);
+            match answer {
+                Ok((table, agents)) => {
+                    if let Some(agents) = agents {
+                        actor.ask_agents(&agents, context);
+                    }
+                    actor.publish(table, context);
+                }
+                // The former table stays in force. A master of release 1.13 has none.
+                Err(error) => debug!(%error, "can't read the limits of teams"),
+            }
+        });
+    }
+
+    fn ask_agents(&mut self, listed: &GetAgents, context: &mut Context<'_, Self>) {
+        let pids = (listed.agents.iter()).filter_map(|it| it.pid.as_ref()?.parse::<Pid>().ok());
+        let agents: BTreeSet<SocketAddr> = pids.map(|it| it.address).collect();
+        self.storage.set_agents(&agents);
+        for agent in &agents {
+            context.send(&Pid::new(team_usage::ACTOR, *agent), Measure);
+        }
+        let count = u32::try_from(agents.len()).unwrap_or(u32::MAX);
+        let interval = MEASURE_INTERVAL + MEASURE_INTERVAL_PER_AGENT * count;
+        self.next_measurement = Some(context.now() + interval);
+    }
+
+    fn publish(&mut self, mut table: UsageTable, context: &mut Context<'_, Self>) {
+        table.retain(|team, _| self.is_team(team));
+        let state = self.view.snapshot.load_full();
+        (self.storage).add_to(&mut table, &state, &self.view.upload_bytes.load());
+        for request in self.storage.stop_growth(&table, &state) {
+            Self::submit(request, context);
+        }
+        let is_over = |it: &&team_usage::TeamUsage| it[Item::Disk].is_exceeded_by(0.0);
+        let over = context.metrics().gauge("scheduler/teams_above_disk_limit");
+        over.set(table.values().filter(is_over).count() as f64);
+        if **self.view.teams.load() != table {
+            let table = Arc::new(table);
+            for actor in [leader::NAME, scheduler_api::BATCHES] {
+                context.send_local(&context.node().pid(actor), TeamsChanged(Arc::clone(&table)));
+            }
+            self.view.teams.store(table);
+        }
+    }
+
+    fn submit(request: Request, context: &mut Context<'_, Self>) {
+        let client = Box::new(Client {
+            author: AUTHOR.to_owned(),
+            rights: Rights::default(),
+        });
+        let (reply, stored) = oneshot::channel();
+        let submit = Submit {
+            request,
+            client,
+            reply,
+        };
+        context.send_local(&context.node().pid(leader::NAME), submit);
+        context.run(stored, |_, stored, _| {
+            if let Ok(Err(refusal)) = stored.map(|it| it.answer) {
+                warn!(%refusal, "can't stop a writer of a team above its disk limit");
+            }
+        });
+    }
+}
+
+impl Actor for Teams {
+    const KIND: &'static str = NAME;
+
+    fn declare(declaration: &mut Declaration<Self>) {
+        declaration
+            .on(
+                "The sizes of the volumes and results on an agent.",
+                |actor, from, measured: Measured, _| actor.storage.record(from.address, measured),
+            )
+            .on_local(
+                "The roles of the groups have changed.",
+                |actor, _, GroupsChanged(groups), _| actor.groups = groups,
+            );
+    }
+
+    fn initialize(&mut self, context: &mut Context<'_, Self>) {
+        self.ask_master(context);
+    }
+}
