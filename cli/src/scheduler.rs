@@ -6,6 +6,7 @@ pub(crate) mod launches;
 pub(crate) mod owners;
 pub(crate) mod recorded;
 pub(crate) mod survey;
+pub(crate) mod teams;
 pub(crate) mod volumes;
 
 pub(crate) use scheduler_client::{

@@ -105,6 +105,14 @@ impl Plan for Commands {
         Self::unusable_agents(self)
     }
 
+    fn may_claim(&self) -> bool {
+        Self::may_claim(self)
+    }
+
+    fn max_task_time(&self) -> Option<Duration> {
+        Self::max_task_time(self)
+    }
+
     fn failed_in_sandbox(&self) -> Option<v1::Task> {
         Self::failed_in_sandbox(self)
     }

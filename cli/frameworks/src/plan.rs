@@ -126,6 +126,16 @@ pub trait Plan:
         BTreeSet::new()
     }
 
+    /// Returns whether room should be claimed for the tasks that wait.
+    fn may_claim(&self) -> bool {
+        true
+    }
+
+    /// Returns the longest time for which one of its tasks can hold its room, if that is limited.
+    fn max_task_time(&self) -> Option<Duration> {
+        None
+    }
+
     /// Returns the task of a command that has failed, and has run in its sandbox.
     fn failed_in_sandbox(&self) -> Option<v1::Task> {
         None

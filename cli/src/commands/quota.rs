@@ -108,6 +108,11 @@ pub(super) async fn set_limit(
     set.run(cluster).await
 }
 
+/// Returns the limits of a role.
+pub(super) async fn limits_of(cluster: &Cluster, role: &Role) -> Result<Bounds, Box<dyn Error>> {
+    Ok(config(cluster, role).await?.unwrap_or_default().limits)
+}
+
 /// Removes the quota of a role, if it has one.
 pub(super) async fn remove_if_set(cluster: &Cluster, role: &Role) -> Result<(), Box<dyn Error>> {
     match config(cluster, role).await? {

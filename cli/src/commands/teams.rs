@@ -7,25 +7,29 @@ use clap::{Args, Subcommand};
 use client::cluster::Cluster;
 use client::http_client::Authorization;
 use client::settings::masters;
+use extensions::team_usage::{Item, TeamUsage, UsageTable};
 use serde_json::Value;
 use setup::Secret;
-use setup::api::operate;
+use setup::api::{CallError, operate};
+use setup::defaults::TEAM_SHARES;
 use setup::people::TeamAccess;
 use setup::protocol::{Listing, Password, Request};
 use setup::teams::{Right, principal, role, user};
 use tokio::time::{sleep, timeout};
 
 use super::logins::{invitation, own_gateway, warn_of_namesakes};
-use super::quota::{Bounds, parse_bounds, remove_if_set, set_limit};
-use crate::output::{print_hint, print_text};
+use super::quota::{Bounds, limits_of, parse_bounds, remove_if_set, set_limit};
+use crate::output::{note, print_hint, print_text};
 use crate::roster::await_applied;
-use crate::scheduler::{Scheduler, SchedulerError};
+use crate::scheduler::{Scheduler, SchedulerError, teams};
 use crate::table::table;
 
 /// The member of a new team for which none is named.
 const FIRST_MEMBER: &str = "owner";
 /// Maximum time for the master and the scheduler to read their changed files.
 const RELOAD_TIMEOUT: Duration = Duration::from_secs(30);
+/// Maximum time for the scheduler to answer with the table of teams, or to learn of a change.
+const USAGE_TIMEOUT: Duration = Duration::from_secs(6);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Lists or changes teams.
@@ -47,6 +51,9 @@ enum Change {
         /// Maximum resources of its tasks together, such as 'cpus:8;mem:16384'. '' removes the limit.
         #[arg(long, value_name = "AMOUNT", value_parser = parse_bounds)]
         quota: Option<Bounds>,
+        /// Changes these limits and keeps the others, such as 'disk:50000;networks:200'.
+        #[arg(long, value_name = "AMOUNT", value_parser = parse_bounds, conflicts_with = "quota")]
+        limit: Option<Bounds>,
         /// Lets these members only look. They must be from `mesos logins add`.
         #[arg(long, requires = "members")]
         read_only: bool,
@@ -82,15 +89,33 @@ struct Grant {
 
 impl Teams {
     pub(crate) async fn run(self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
-        let listing: Listing = operate(Request::List).await?;
+        let listing: Listing = match operate(Request::List).await {
+            // A member sees only what her teams hold.
+            Err(error) if self.change.is_none() && is_forbidden(&*error) => {
+                let own = teams::read(&Scheduler::new(cluster))
+                    .await
+                    .unwrap_or_default();
+                return if own.is_empty() {
+                    Err(error)
+                } else {
+                    print_usage(&own)
+                };
+            }
+            result => result?,
+        };
         match self.change {
-            None => list(&listing),
+            None => list(&listing, cluster).await,
             Some(Change::Add {
                 team,
                 mut members,
-                quota,
+                mut quota,
+                limit,
                 read_only,
             }) => {
+                if let Some(changed) = limit {
+                    let former = limits_of(cluster, &role(&team).parse()?).await?;
+                    quota = Some(former.into_iter().chain(changed).collect());
+                }
                 let is_new = !listing.teams.contains_key(&team);
                 if is_new && members.is_empty() {
                     members.push(FIRST_MEMBER.to_owned());
@@ -134,7 +159,35 @@ impl Grant {
     }
 }
 
-fn list(listing: &Listing) -> Result<(), Box<dyn Error>> {
+fn is_forbidden(error: &(dyn Error + 'static)) -> bool {
+    matches!(
+        error.downcast_ref(),
+        Some(CallError::Refused { status: 403, .. })
+    )
+}
+
+fn print_usage(table: &UsageTable) -> Result<(), Box<dyn Error>> {
+    print_text(&teams::format(table))?;
+    teams::warnings(table).for_each(|it| note(&it));
+    Ok(())
+}
+
+async fn list(listing: &Listing, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+    list_members(listing)?;
+    if listing.teams.is_empty() {
+        return Ok(());
+    }
+    match timeout(USAGE_TIMEOUT, teams::read(&Scheduler::new(cluster))).await {
+        Ok(Ok(table)) if !table.is_empty() => {
+            print_text("\n")?;
+            print_usage(&table)?;
+        }
+        _ => note("Can't read the teams' usage from the scheduler. See `mesos doctor`."),
+    }
+    Ok(())
+}
+
+fn list_members(listing: &Listing) -> Result<(), Box<dyn Error>> {
     let cell = |items: Vec<String>| match items.is_empty() {
         true => "-".to_owned(),
         false => items.join(", "),
@@ -278,8 +331,11 @@ async fn add(
             "Services and jobs named {team}/… belong to this team, and run as {user}.\n"
         ))?;
     }
-    match quota {
-        Some(limit) => set_limit(cluster, role(team).parse()?, limit).await?,
+    match &quota {
+        Some(limit) => set_limit(cluster, role(team).parse()?, limit.clone()).await?,
+        None if is_new && listing.defaults.contains(TEAM_SHARES.name) => print_text(
+            "It has the default shares, which `mesos teams` shows. --quota and --limit change them.\n",
+        )?,
         None if is_new => print_text(&format!(
             "It can use the whole cluster. `mesos teams add {team} --quota=…` limits it.\n"
         ))?,
@@ -288,7 +344,29 @@ async fn add(
     if let Some(login) = last_login {
         await_daemons(team, login).await?;
     }
+    if is_new || quota.is_some() {
+        await_limits(team, &quota.unwrap_or_default(), cluster).await;
+    }
     print_text(&tokens)
+}
+
+/// Waits a little for the scheduler to have a team's limits, so that they apply to the next command.
+async fn await_limits(team: &str, limits: &Bounds, cluster: &Cluster) {
+    let has_limits = |usage: &TeamUsage| {
+        Item::ALL.into_iter().all(|item| {
+            (limits.get(item.key())).is_none_or(|it| usage[item].limit == Some(it.value))
+        })
+    };
+    let scheduler = Scheduler::new(cluster);
+    let waiting = async {
+        while let Ok(table) = scheduler.get::<UsageTable>("teams").await
+            && !table.get(team).is_some_and(has_limits)
+        {
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    // They are stored, and apply once the scheduler is back.
+    let _ = timeout(USAGE_TIMEOUT, waiting).await;
 }
 
 /// Waits until the master shows a member a scheduler that has the team's role. Both have then read their files.

@@ -9,7 +9,7 @@ use scheduler_batch::api::{BatchStatus, Wait};
 use scheduler_formats::status::Status;
 use tokio::time::timeout;
 
-use super::{Scheduler, SchedulerError};
+use super::{Scheduler, SchedulerError, teams};
 use crate::batches::hosted;
 
 /// Maximum time for a scheduler's response.
@@ -22,6 +22,8 @@ pub(crate) struct Survey {
     pub(crate) workloads: Vec<Status>,
     /// The oldest batch that waits for room, of each team in which no command runs.
     pub(crate) idle_batches: Vec<BatchStatus>,
+    /// The warnings about teams that have nearly used up their disk space.
+    pub(crate) full_teams: BTreeSet<String>,
     /// The reason for each scheduler that has not listed them.
     pub(crate) errors: Vec<String>,
 }
@@ -33,9 +35,11 @@ impl Survey {
         let requests = schedulers
             .iter()
             .map(|it| it.get::<Vec<Status>>("workloads"));
-        let (answers, idle_batches) = tokio::join!(
+        let tables = schedulers.iter().map(teams::read);
+        let (answers, (idle_batches, has_all_batches), tables) = tokio::join!(
             join_all(requests.map(|it| timeout(RESPONSE_TIMEOUT, it))),
-            idle_batches(&schedulers)
+            idle_batches(&schedulers),
+            join_all(tables.map(|it| timeout(RESPONSE_TIMEOUT, it)))
         );
         // The scheduler that the user has named is asked twice, once without credentials.
         let (mut workloads, mut errors) = (BTreeMap::new(), Vec::new());
@@ -51,25 +55,30 @@ impl Survey {
                 Err(_) => errors.push("The scheduler does not answer in time".to_owned()),
             }
         }
+        if errors.is_empty() && !has_all_batches {
+            errors.push("The scheduler does not list its batches in time".to_owned());
+        }
         let workloads = workloads.into_values().collect();
+        let tables = tables.iter().flatten().flatten();
         Ok(Self {
             workloads,
             idle_batches,
+            full_teams: tables.flat_map(teams::warnings).collect(),
             errors,
         })
     }
 }
 
-/// Returns the oldest waiting batch of each team in which no command runs.
-async fn idle_batches(schedulers: &[Scheduler<'_>]) -> Vec<BatchStatus> {
+/// Returns the oldest waiting batch of each team in which no command runs, and whether all schedulers answered in time.
+async fn idle_batches(schedulers: &[Scheduler<'_>]) -> (Vec<BatchStatus>, bool) {
     let requests = schedulers.iter().map(hosted::list);
     let answers = join_all(requests.map(|it| timeout(RESPONSE_TIMEOUT, it))).await;
-    // A scheduler that fails here also fails to list its services, which is reported.
+    let is_complete = answers.iter().all(Result::is_ok);
+    // A scheduler that refuses this also refuses to list its services, which is reported.
     let all: Vec<_> = answers.into_iter().flatten().flatten().flatten().collect();
     let running = all.iter().filter(|it| it.counts.running > 0);
     let mut served: BTreeSet<_> = running.map(|it| it.framework.clone()).collect();
     let waiting = (all.into_iter()).filter(|it| matches!(it.wait, Some(Wait::Room { .. })));
-    waiting
-        .filter(|it| served.insert(it.framework.clone()))
-        .collect()
+    let oldest = waiting.filter(|it| served.insert(it.framework.clone()));
+    (oldest.collect(), is_complete)
 }

@@ -20,10 +20,13 @@ impl<P: Plan> Framework<P> {
             .state
             .plan
             .each_wanted(&self.state.tasks, context.wall_time());
-        let claims = waiting.next().map(|first| {
+        let first = waiting.next().filter(|_| self.state.plan.may_claim());
+        let claims = first.map(|first| {
             let mut claim = Claim::new(self.role.clone(), first.needs.resources().quantities());
             claim.count += waiting.take(MAX_CLAIMED - 1).count() as u32;
             claim.agents = AgentSet::Except(self.state.plan.unusable_agents());
+            let longest = self.state.plan.max_task_time();
+            claim.max_seconds = longest.and_then(|it| it.as_secs().try_into().ok());
             Claims::default().with("commands", claim)
         });
         self.driver.set_claims(claims.unwrap_or_default());

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use actors::framework::Room;
 use messages::v1::{Filters, Offer, OfferId, TaskInfo, TaskState};
 use runtime::{Context, Timer};
 use tracing::{info, warn};
@@ -14,6 +15,10 @@ use crate::plan::Plan;
 
 /// Filter duration for the resources of an agent without enough room.
 const REFUSE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Filter duration for offers that are too small for a batch. An offer counts towards the share of its team, so one
+/// that keeps returning would give other teams the next free room.
+const TOO_SMALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Time that a batch with a free place waits for the resources of its ended task, before it asks.
 const REOFFER_TIMEOUT: Duration = Duration::from_millis(20);
@@ -85,6 +90,7 @@ impl<P: Plan> Framework<P> {
     }
 
     pub(super) fn use_offers(&mut self, offers: Vec<Offer>, context: &mut Context<'_, Self>) {
+        let too_small = self.too_small(&offers, context.wall_time());
         let assigned = self.state.assign(offers, &self.role, context.wall_time());
         // Store the tasks before launching them. After a crash in between, reconciliation finds
         // that they don't exist. In the opposite order, they would run twice.
@@ -96,12 +102,31 @@ impl<P: Plan> Framework<P> {
         for (offer, infos) in assigned.launches {
             self.launch(offer, infos, context);
         }
-        if let Err(error) = self.driver.decline_held(filters()) {
+        if !too_small.is_empty() {
+            // If this fails, they are still held.
+            let _ = self.driver.decline(too_small, filters(TOO_SMALL_TIMEOUT));
+        }
+        if let Err(error) = self.driver.decline_held(filters(REFUSE_TIMEOUT)) {
             warn!(%error, "cannot decline offers");
         }
         // The ends were stored with the launches. Their acknowledgements come last, since no task waits for them.
         self.store_ends(context);
         self.proceed(context);
+    }
+
+    /// Returns the offers in which no command of a batch fits.
+    fn too_small(&self, offers: &[Offer], now: Duration) -> Vec<OfferId> {
+        let mut runs = self.state.plan.each_wanted(&self.state.tasks, now);
+        let Some(run) = runs.next().filter(|_| P::IS_BATCH) else {
+            return Vec::new();
+        };
+        let fits = |it: &Offer| {
+            Room::of(it, &self.role)
+                .take(run.needs.resources())
+                .is_some()
+        };
+        let small = offers.iter().filter(|it| !fits(it));
+        small.map(|it| it.id.clone()).collect()
     }
 
     /// Tells the user, once for each name, that all offers are too small for a task. Commands that
@@ -126,7 +151,9 @@ impl<P: Plan> Framework<P> {
             .map(|task| task.task_id.value.clone())
             .collect();
         info!(?ids, "launching tasks");
-        let launched = self.driver.launch(vec![offer], tasks, filters());
+        let launched = self
+            .driver
+            .launch(vec![offer], tasks, filters(REFUSE_TIMEOUT));
         if let Err(error) = launched {
             warn!(%error, "cannot launch");
             let lost = Ended::Lost {
@@ -145,8 +172,8 @@ impl<P: Plan> Framework<P> {
     }
 }
 
-fn filters() -> Option<Filters> {
+fn filters(timeout: Duration) -> Option<Filters> {
     Some(Filters {
-        refuse_seconds: Some(REFUSE_TIMEOUT.as_secs_f64()),
+        refuse_seconds: Some(timeout.as_secs_f64()),
     })
 }

@@ -210,6 +210,13 @@ fn services(facts: &Facts) -> Vec<Finding> {
 /// Finds the teams whose batches get no room at all.
 fn teams(facts: &Facts) -> Vec<Finding> {
     let mut check = Check::new("teams");
+    for warning in &facts.survey.full_teams {
+        check.add(
+            Level::Warn,
+            warning,
+            "`mesos teams` shows its use and its limits.",
+        );
+    }
     for batch in &facts.survey.idle_batches {
         let age = facts.time.since(batch.created);
         if age >= STARVED_AFTER {
@@ -219,7 +226,7 @@ fn teams(facts: &Facts) -> Vec<Finding> {
                 batch.summary()
             );
             let advice = format!(
-                "`mesos why {name}` explains it, and `mesos roles` shows who has the room."
+                "`mesos why {name}` explains it, and `mesos teams` shows who has the room."
             );
             check.add(Level::Warn, text, &advice);
         }

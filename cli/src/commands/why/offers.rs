@@ -11,11 +11,15 @@ use messages::v1::master::call::Type;
 use messages::v1::master::response::{GetFrameworks, get_frameworks};
 use model::{Resources, Role};
 use runtime_core::percent;
+use scheduler_batch::api::BatchStatus;
 use scheduler_formats::status::Demand;
+use webui::format::amount;
 
+use crate::batches::hosted;
 use crate::commands::operator::call;
 use crate::output::hints::polish;
 use crate::output::some_of;
+use crate::scheduler::owners::candidates;
 use crate::table::table;
 
 /// Maximum number of agents in the table for a service or job. The causes below it cover all.
@@ -96,7 +100,27 @@ pub(super) async fn explain_offers(
         writeln!(text, "… and {} more agents.", explanation.omitted_agents)?;
     }
     text.push_str(&machines_down(cluster).await);
+    text.push_str(&running_batches(cluster).await);
     Ok(text)
+}
+
+/// Names the largest detached batches that the user may see. The table shows only the framework of their team.
+async fn running_batches(cluster: &Cluster) -> String {
+    let mut batches = Vec::new();
+    for scheduler in candidates(cluster).await.unwrap_or_default() {
+        batches.extend(hosted::list(&scheduler).await.unwrap_or_default());
+    }
+    let cpus = |it: &BatchStatus| {
+        it.resources.resources().scalar("cpus").to_f64() * it.counts.running as f64
+    };
+    batches.retain(|it| it.counts.running > 0);
+    batches.sort_by(|a, b| cpus(b).total_cmp(&cpus(a)));
+    let describe = |it: &BatchStatus| format!("{} ({} CPUs)", it.name, amount(cpus(it)));
+    let names: Vec<_> = batches.iter().map(describe).collect();
+    if names.is_empty() {
+        return String::new();
+    }
+    format!("Detached batches that hold room: {}.\n", some_of(&names))
 }
 
 /// Names the machines that are down for maintenance. They have no agents, so no table shows them.

@@ -16,7 +16,7 @@ use super::rollout::Watch;
 use super::sources::{SourceArguments, Sources, refuse};
 use crate::output::status::headline;
 use crate::output::{note, print_hint, print_text};
-use crate::scheduler::{Scheduler, SchedulerError, Workloads as _, owners};
+use crate::scheduler::{Scheduler, SchedulerError, Workloads as _, owners, teams};
 
 #[derive(Debug, Args)]
 pub(crate) struct Deploy {
@@ -144,6 +144,9 @@ impl Deploy {
         found: &Definitions,
         receipt: Receipt,
     ) -> Result<(), Box<dyn Error>> {
+        if let Some(first) = found.workloads.first() {
+            teams::warn(scheduler, Some(first.name.top_group())).await;
+        }
         for (path, text) in &receipt.warnings {
             note(&format!("warning: {}", sources.describe(path, text)));
         }

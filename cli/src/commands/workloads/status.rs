@@ -17,7 +17,7 @@ use crate::output::status::{details, row};
 use crate::output::{batch, hosted, note, print_hint, print_text};
 use crate::scheduler::owners::{candidates, workload_of};
 use crate::scheduler::volumes::resolve_folders;
-use crate::scheduler::{Scheduler, SchedulerError, Selection, Workloads as _};
+use crate::scheduler::{Scheduler, SchedulerError, Selection, Workloads as _, teams};
 use crate::table::table;
 
 /// Maximum time for reading the logs of all listed batches that the master has forgotten.
@@ -165,6 +165,14 @@ impl Show {
     }
 
     async fn show(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
+        self.show_subject(scheduler).await?;
+        if !self.json {
+            teams::warn(scheduler, self.name().map(Name::top_group)).await;
+        }
+        Ok(())
+    }
+
+    async fn show_subject(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
         let cluster = scheduler.cluster;
         let Some(name) = self.name() else {
             let all = scheduler.get("workloads").await?;
