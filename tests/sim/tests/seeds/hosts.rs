@@ -143,6 +143,7 @@ pub async fn run_master(
     options.core.offer_timeout = plan.offer_timeout;
     options.core.idle_offer_timeout = plan.idle_offer_timeout;
     options.core.preemption = plan.preemption;
+    options.core.team_shares = plan.team_shares;
     options
         .core
         .weights

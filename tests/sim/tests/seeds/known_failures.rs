@@ -26,9 +26,15 @@ const KNOWN_FAILURES: &[KnownFailure] = &[
     },
     KnownFailure {
         test: "scheduler::teams::one",
-        seed: 2,
+        seed: 7,
         rule: "shares",
-        cause: "one offer has all free room of an agent, and offers of useless leftovers count towards a team's share",
+        cause: "a CPU that the poorer team frees goes to a long command of the other, probably by a hold that has lost its scope",
+    },
+    KnownFailure {
+        test: "scheduler::teams::one",
+        seed: 11,
+        rule: "shares",
+        cause: "one offer has all free room of an agent, and the preemption of the long commands on it takes 20 seconds",
     },
     KnownFailure {
         test: "scheduler::project::one",

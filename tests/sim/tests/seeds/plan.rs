@@ -57,6 +57,7 @@ pub struct MasterPlan {
     pub offer_timeout: Option<Duration>,
     pub idle_offer_timeout: Option<Duration>,
     pub preemption: bool,
+    pub team_shares: bool,
     /// Weight of the role `*`, unless it has the default.
     pub weight: Option<f64>,
     pub storage: StoragePlan,
@@ -277,6 +278,7 @@ impl Plan {
             offer_timeout: rng.random_bool(0.3).then(|| millis(rng, 2_000, 10_000)),
             idle_offer_timeout: None,
             preemption: false,
+            team_shares: false,
             weight: None,
             storage: StoragePlan {
                 slow: choose(rng, &[0, 0, 100, 1_500]).pipe(Duration::from_millis),

@@ -9,6 +9,7 @@ use tempfile::TempDir;
 use tests::Part;
 use tests::agent::Agent;
 use tests::cluster::{Cluster, metric, start_agent, wait_for_metric};
+use tests::images::{Layer, TestImage};
 use tests::process::{Process, program};
 
 use crate::loopback::shortages::{RESOURCES, assert_finishes, execute, wait_for_file};
@@ -111,6 +112,32 @@ fn only_the_task_that_fills_the_disk_is_evicted() {
     fs::write(end, "").unwrap();
     assert_finishes(running);
     assert_eq!(metric(at, "slave/executors_evicted"), 1.0);
+}
+
+#[test]
+fn the_pull_of_an_image_leaves_the_reserve() {
+    let disk = SmallDisk::create();
+    let cluster = Cluster::master(&[]);
+    let saved = cluster.folder.path();
+    // Each layer is smaller than the reserve, which is a tenth of the disk.
+    let layer = |number: u8| Layer::new().file(&format!("file-{number}"), vec![number; 1 << 20]);
+    ((0..30)
+        .map(layer)
+        .fold(TestImage::empty(), TestImage::layer))
+    .save(saved, "large");
+    let flags = [
+        RESOURCES,
+        "--disk_reserve=2GB",
+        "--image_providers=docker",
+        "--isolation=filesystem/linux,docker/runtime",
+        &format!("--docker_registry={}", saved.display()),
+        &format!("--docker_store_dir={}/images", disk.0.path().display()),
+    ];
+    let _agent = start_agent(cluster.address, disk.0.path(), &flags);
+    let mut task = Command::new(program("mesos-execute"));
+    task.arg(format!("--master={}", cluster.address));
+    task.args(["--name=large", "--docker_image=large", "--command=true"]);
+    Process::start(&mut task).wait_for_line("the agent must keep 2 MB free (--disk_reserve)");
 }
 
 #[test]

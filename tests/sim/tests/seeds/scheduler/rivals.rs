@@ -13,6 +13,7 @@ use messages::v1::{FrameworkInfo, Offer, TaskInfo, TaskStatus};
 use model::Role;
 use model::claims::make_preemptible;
 use runtime::{Actor, Context, Declaration, Node, Placement};
+use scheduler_batch::definition;
 use serde_json::json;
 use tokio::time::sleep;
 
@@ -29,6 +30,9 @@ pub const DETACHED_PREFIX: &str = "detached";
 
 /// The roles of the teams that compete by batches.
 pub const TEAMS: [&str; 3] = ["teams/lab", "teams/shop", "teams/blog"];
+
+/// Time by which a command's time limit exceeds its duration.
+const TIMEOUT_MARGIN: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, Copy)]
 pub struct Rival {
@@ -135,8 +139,18 @@ async fn compete(name: String, rival: Rival, scene: &Scene) -> turmoil::Result {
                 let needs = format!("cpus:{cpus};mem:32")
                     .try_into()
                     .expect("these are resources");
-                plan.set(vec![rival.task_time.as_secs().to_string(); count], needs, 1)
+                let commands = vec![rival.task_time.as_secs().to_string(); count];
+                plan.set(commands, Clone::clone(&needs), 1)
                     .expect("the plan is new");
+                // With time limits, short commands borrow the room that is held for large ones.
+                if count % 4 == 0 {
+                    plan.configure(definition::Settings {
+                        needs,
+                        attempts: 1,
+                        timeout: Some(rival.task_time + TIMEOUT_MARGIN),
+                        ..definition::Settings::default()
+                    });
+                }
                 Ok(())
             },
         )?;

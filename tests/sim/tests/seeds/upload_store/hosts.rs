@@ -8,7 +8,7 @@ use std::time::Duration;
 use model::Role;
 use model::uploads::Upload;
 use runtime::{Node, NodeConfig, Placement, World};
-use scheduler::server::uploads::{Put, Readers, Settings, UploadStore};
+use scheduler::server::uploads::{Named, Put, Readers, Settings, UploadStore};
 use simulator::parts::{EPOCH, node_config};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
@@ -70,8 +70,13 @@ pub async fn run_server(
         readers: Readers::default(),
         named: Box::new(move || {
             let orders = definitions.orders();
-            (orders.leader == Some(number)).then(|| orders.named.keys().cloned().collect())
+            (orders.leader == Some(number)).then(|| Named {
+                in_use: orders.named.keys().cloned().collect(),
+                ..Named::default()
+            })
         }),
+        teams: Arc::default(),
+        team_bytes: Arc::default(),
     };
     node.spawn(
         STORE,

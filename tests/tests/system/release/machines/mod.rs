@@ -3,6 +3,7 @@
 mod by_hand;
 mod daily_work;
 mod detached_batch;
+mod fair_teams;
 mod firewalls;
 mod fixture;
 mod full_disks;

@@ -12,10 +12,16 @@ use crate::scheduler::rivals::{Manner, Rival, TEAMS};
 /// Time for which the commands of each team would fill its share.
 const WORK_SECONDS: f64 = 110.0;
 
+/// The seconds of a command that outlasts the first window of the rule `shares`.
+const LONG_SECONDS: u32 = 80;
+
 impl Plan {
     pub fn with_teams(seed: u64) -> Self {
         let (mut plan, rng) = (Self::new(seed), &mut StdRng::seed_from_u64(!seed));
         plan.cluster.master.preemption = true;
+        plan.cluster.master.team_shares = seed % 2 == 1;
+        // Only preemption then gives the other teams their shares.
+        let has_long_commands = seed % 4 == 3;
         let teams = &TEAMS[..choose(rng, &[2, 2, 3])];
         plan.weights = teams
             .iter()
@@ -29,8 +35,11 @@ impl Plan {
             let batches = if team == 0 { 6 } else { choose(rng, &[1, 2]) };
             let work = WORK_SECONDS * cpus_per_weight * weight / f64::from(batches);
             for _ in 0..batches {
-                let seconds: u32 = rng.random_range(7..=13);
-                let count = (work / f64::from(seconds)).ceil() as usize;
+                let mut seconds: u32 = rng.random_range(7..=13);
+                let mut count = (work / f64::from(seconds)).ceil() as usize;
+                if has_long_commands && team == 0 {
+                    (seconds, count) = (LONG_SECONDS, all_cpus as usize / batches as usize + 1);
+                }
                 plan.rivals.push(Rival {
                     manner: Manner::Batch { cpus: 1, count },
                     shares_quota: false,

@@ -10,7 +10,7 @@ use model::{AgentId, TaskId};
 use super::{Expectation, Report, Rule};
 use crate::events::Event;
 use crate::scheduler::facts::Fact;
-use crate::scheduler::rivals::{Manner, is_rival};
+use crate::scheduler::rivals::{Manner, is_rival, number_of};
 use crate::scheduler::truth::{LAG, Truth};
 
 /// Time from a preemption until the launch for which it has made room.
@@ -64,6 +64,10 @@ impl Rule for Preemption {
                 self.tasks
                     .insert(task.clone(), (agent.clone(), *is_preemptible));
                 self.preempted.remove(&command_of(task));
+                if truth.plan.cluster.master.team_shares {
+                    let team = |it: &TaskId| truth.plan.rivals.get(number_of(it.as_str())?)?.team;
+                    self.unused.retain(|victim, _| team(victim) == team(task));
+                }
             }
             Event::Fact(Fact::RivalKilled(task)) => return self.check_kill(task, truth),
             Event::Accepted(_, _, tasks, _) if tasks.iter().any(|it| !is_rival(it.0.as_str())) => {
