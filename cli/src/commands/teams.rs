@@ -52,7 +52,7 @@ enum Change {
         #[arg(long, value_name = "AMOUNT", value_parser = parse_bounds)]
         quota: Option<Bounds>,
         /// Changes these limits and keeps the others, such as 'disk:50000;networks:200'.
-        #[arg(long, value_name = "AMOUNT", value_parser = parse_bounds, conflicts_with = "quota")]
+        #[arg(long, value_name = "AMOUNT", value_parser = parse_limits, conflicts_with = "quota")]
         limit: Option<Bounds>,
         /// Lets these members only look. They must be from `mesos logins add`.
         #[arg(long, requires = "members")]
@@ -115,6 +115,10 @@ impl Teams {
                 if let Some(changed) = limit {
                     let former = limits_of(cluster, &role(&team).parse()?).await?;
                     quota = Some(former.into_iter().chain(changed).collect());
+                } else if let Some(new) =
+                    quota.as_ref().filter(|_| listing.teams.contains_key(&team))
+                {
+                    report_removed_limits(&team, new, cluster).await?;
                 }
                 let is_new = !listing.teams.contains_key(&team);
                 if is_new && members.is_empty() {
@@ -157,6 +161,38 @@ impl Grant {
         .await?;
         print_hint(&format!("{}\n", await_applied().await))
     }
+}
+
+fn parse_limits(text: &str) -> Result<Bounds, String> {
+    let (limits, names) = (parse_bounds(text)?, Item::ALL.map(Item::key));
+    let is_known = |name: &String| name == "gpus" || names.contains(&name.as_str());
+    if limits.is_empty() || !limits.keys().all(is_known) {
+        let names = names.join(", ");
+        return Err(format!(
+            "name one of {names} or gpus. --quota takes other resources, and removes limits"
+        ));
+    }
+    Ok(limits)
+}
+
+/// Names the limits of a team that a new quota lacks.
+async fn report_removed_limits(
+    team: &str,
+    new: &Bounds,
+    cluster: &Cluster,
+) -> Result<(), Box<dyn Error>> {
+    let former = limits_of(cluster, &role(team).parse()?).await?;
+    let removed: Vec<_> = former
+        .into_keys()
+        .filter(|it| !new.contains_key(it))
+        .collect();
+    if !removed.is_empty() {
+        note(&format!(
+            "--quota removes the limits of {}. --limit keeps those that it doesn't name.",
+            removed.join(", ")
+        ));
+    }
+    Ok(())
 }
 
 fn is_forbidden(error: &(dyn Error + 'static)) -> bool {

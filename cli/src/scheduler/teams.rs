@@ -1,4 +1,4 @@
-//! What the teams hold, as far as the user may see them.
+//! The usage of the teams, as far as the user may see them.
 
 use extensions::team_usage::{Item, UsageTable};
 

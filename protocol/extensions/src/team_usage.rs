@@ -157,19 +157,6 @@ impl Item {
             _ => ((amount * 1000.0).round() / 1000.0).to_string(),
         }
     }
-
-    /// Returns the ways to use less of it, and to get more.
-    fn advice(self, team: &str) -> String {
-        let remedy = match self {
-            Self::Disk => {
-                "Delete files with `mesos exec`, which needs --new for a stopped service, or remove volumes or batches"
-            }
-            Self::Networks | Self::PublishedPorts => "Remove services, since stopped ones count",
-            _ => "Shrink or remove services, or let commands be preempted",
-        };
-        let key = self.key();
-        format!("{remedy}, or ask an administrator for `mesos teams add {team} --limit={key}:…`")
-    }
 }
 
 /// Converts bytes to the unit of the table.
@@ -229,7 +216,7 @@ impl TeamUsage {
         if !self[item].is_exceeded_by(more) || (item == Item::Disk && !self.has_shares) {
             return Ok(());
         }
-        let (state, advice) = (self.describe(team, item), item.advice(team));
+        let (state, advice) = (self.describe(team, item), self.advice(team, item));
         if more > 0.0 {
             let more = item.format(more);
             Err(format!("{state}, and this needs {more} more. {advice}"))
@@ -252,8 +239,31 @@ impl TeamUsage {
                  is stopped."
             }
         };
-        let (state, advice) = (self.describe(team, Item::Disk), Item::Disk.advice(team));
+        let (state, advice) = (
+            self.describe(team, Item::Disk),
+            self.advice(team, Item::Disk),
+        );
         Some(format!("{state}.{effect} {advice}"))
+    }
+
+    /// Returns the ways to use less of an item, and to get more.
+    fn advice(&self, team: &str, item: Item) -> String {
+        let DiskParts {
+            volumes, results, ..
+        } = self.stored;
+        let remedy = match item {
+            Item::Disk if results > volumes => "Remove batches with `mesos remove BATCH`",
+            Item::Disk => {
+                "Remove services or volumes, or delete files with `mesos exec SERVICE`. In a group's volume, --new does that \
+                 while the service is stopped"
+            }
+            Item::Networks | Item::PublishedPorts => "Remove services, since stopped ones count",
+            _ => "Shrink or remove services, or let commands be preempted",
+        };
+        let key = item.key();
+        format!(
+            "{remedy}. An administrator can raise the limit: `mesos teams add {team} --limit={key}:…`"
+        )
     }
 
     fn describe(&self, team: &str, item: Item) -> String {

@@ -15,8 +15,8 @@ use runtime::{Actor, Context, Declaration, Instant, Pid, local_message};
 use scheduler_api::Submit;
 use scheduler_core::Groups;
 use scheduler_core::access::{Client, Rights};
-use scheduler_core::request::Request;
-use scheduler_core::teams::Storage;
+use scheduler_core::request::{Change, Request};
+use scheduler_core::teams::{AUTHOR, Storage};
 use tokio::sync::oneshot;
 use tracing::{debug, warn};
 
@@ -39,9 +39,6 @@ const MAX_PAUSE: Duration = Duration::from_secs(30);
 /// Interval at which agents are asked, and the time that each agent adds to it.
 const MEASURE_INTERVAL: Duration = Duration::from_secs(8);
 const MEASURE_INTERVAL_PER_AGENT: Duration = Duration::from_millis(10);
-
-/// The author of the versions by which writers are stopped.
-const AUTHOR: &str = "the team's disk limit";
 
 /// A new table, for the actors that refuse requests by it.
 pub(super) struct TeamsChanged(pub(super) Arc<UsageTable>);
@@ -140,6 +137,17 @@ impl Teams {
     }
 
     fn submit(request: Request, context: &mut Context<'_, Self>) {
+        let stopped = match &request {
+            Request::Deploy { changes, .. } => match &changes[..] {
+                [Change::Stop(service)] => Some(service),
+                _ => None,
+            },
+            Request::KillRuns(job) => Some(job),
+            _ => None,
+        };
+        if let Some(name) = stopped {
+            warn!(%name, "stopping a writer of a team above its disk limit");
+        }
         let client = Box::new(Client {
             author: AUTHOR.to_owned(),
             rights: Rights::default(),

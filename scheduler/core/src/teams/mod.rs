@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use extensions::team_usage::{Item, TeamUsage, UsageTable};
 
-pub use storage::Storage;
+pub use storage::{AUTHOR, Storage};
 
 use crate::Name;
 use crate::spec::{Count, Kind, Resources, Spec, UNSIZED_MEGABYTES};

@@ -14,6 +14,9 @@ use crate::request::{Change, Expect, Request};
 use crate::spec::{Kind, Trigger};
 use crate::state::{State, VolumeName, Workload};
 
+/// The author of the versions by which writers are stopped.
+pub const AUTHOR: &str = "the team's disk limit";
+
 /// The growth that a team above its limit is allowed, as a fraction of the limit. So a new limit stops no database.
 const TOLERANCE_FRACTION: f64 = 0.1;
 

@@ -4,7 +4,7 @@ use scheduler_core::spec::{Job, Service, Task, Trigger};
 use scheduler_core::state::{
     Goal, Instance, Obstacle, Outcome, Phase, Revision, Shortage, Stage, State, Waiting, Workload,
 };
-use scheduler_core::{Name, Timestamp, proxy};
+use scheduler_core::{Name, Timestamp, proxy, teams};
 use serde::{Deserialize, Serialize};
 use task_names::shown_in;
 
@@ -89,6 +89,11 @@ pub(super) fn all(workload: &Workload, later: &[&Name], now: Timestamp) -> Vec<S
     let mut reasons = Vec::from_iter(workload.obstacle.iter().map(|it| obstacle(workload, it)));
     let dependencies = later.iter().map(|it| Obstacle::Dependency(Name::clone(it)));
     reasons.extend(dependencies.map(|it| obstacle(workload, &it)));
+    if workload.current.author.as_deref() == Some(teams::AUTHOR) {
+        reasons.push(
+            "It was stopped, because its volume kept growing above its team's disk limit. See `mesos teams`.".to_owned(),
+        );
+    }
     let fault = workload.port_fault.iter().map(super::port_faults::summary);
     reasons.extend(fault.map(|it| format!("Requests may fail: {it}.")));
     if let Some(delay) = workload.delay.filter(|it| it.until > now) {

@@ -6,6 +6,7 @@ use model::TaskId;
 use model::claims::{ClaimState, ClaimStatus};
 use scheduler_core::spec::Job;
 use scheduler_core::state::{Instance, Obstacle, Phase, Shortage, Stage, State, Waiting, Workload};
+use scheduler_core::teams;
 use scheduler_core::{Timestamp, shell_word};
 use task_names::shown_in;
 
@@ -77,6 +78,9 @@ pub(super) fn service_summary(
         // An unhealthy instance may stay so, if its check doesn't kill.
         None if is_short && up as u32 + counts.unhealthy >= wanted => "running",
         None if is_short => "starting",
+        None if wanted == 0 && workload.current.author.as_deref() == Some(teams::AUTHOR) => {
+            "stopped by the team's disk limit"
+        }
         None if wanted == 0 => "stopped",
         None if counts.healthy > 0 && !port_faults::has_dead_port(workload) => "healthy",
         None => "running",

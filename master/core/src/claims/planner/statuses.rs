@@ -55,6 +55,9 @@ impl Planner<'_> {
                 let names = self.names(agent.used().keys().filter(|it| *it != self.framework.id()));
                 let cause = match request.history.starved_since {
                     Some(_) => "the master may preempt them for its team's share",
+                    None if self.master.config.preemption && !request.claim.urgent => {
+                        "none is preempted for it"
+                    }
                     None => self.cause_of_waiting(),
                 };
                 format!("it is next on {host}, when running tasks of {names} end ({cause})")

@@ -98,6 +98,17 @@ fn a_greedy_team_leaves_the_other_its_share() {
 }
 
 fn take_the_networks(hog: Member<'_>, server: &Machine) {
+    assert_refused(
+        server,
+        "mesos teams add hog --limit=ports:1",
+        "published_ports",
+    );
+    server.run("mesos teams add hog --limit=networks:2");
+    let replaced = server.run("mesos teams add hog --quota= 2>&1");
+    assert!(
+        replaced.contains("removes the limits of networks"),
+        "{replaced}"
+    );
     server.run("mesos teams add hog --limit=networks:1");
     hog.run(&format!("PROJECT=first{PROJECT}"));
     hog.is_refused(
@@ -127,7 +138,8 @@ fn take_the_disk(hog: Member<'_>) {
         "mesos run --detach --name=more true",
         "of 100 MB disk space",
     );
-    hog.wait_until("mesos status | grep -E 'hog/first/db.* stopped'");
+    hog.wait_until("mesos status | grep -E 'hog/first/db.* stopped by the team'");
+    assert!(hog.run("mesos why hog/first/db").contains("kept growing"));
 }
 
 /// Its data is still there, and the team needs nobody's help.
