@@ -214,7 +214,9 @@ async fn list(listing: &Listing, cluster: &Cluster) -> Result<(), Box<dyn Error>
         return Ok(());
     }
     match timeout(USAGE_TIMEOUT, teams::read(&Scheduler::new(cluster))).await {
-        Ok(Ok(table)) if !table.is_empty() => {
+        Ok(Ok(mut table)) if !table.is_empty() => {
+            // The scheduler learns of a deletion some seconds later.
+            table.retain(|team, _| listing.teams.contains_key(team));
             print_text("\n")?;
             print_usage(&table)?;
         }

@@ -41,7 +41,9 @@ fn the_pages_work_for_a_member() {
     Page::parse(&read("run/batches.md"))
         .unwrap()
         .follow(PRELUDE, laptop);
-    server.run("mesos teams add site ann; install -d -o team-shop /srv/backups");
+    server.run(
+        "mesos remove shop --yes; mesos teams add site ann; install -d -o team-shop /srv/backups",
+    );
     let login = server
         .run("mesos logins add ops --rank=admin --program --via=localhost:15055 2> /dev/null");
     laptop.wait_until(&format!(
