@@ -44,6 +44,8 @@ fn the_pages_work_for_a_member() {
     server.run(
         "mesos remove shop --yes; mesos teams add site ann; install -d -o team-shop /srv/backups",
     );
+    // The tutorial asks for too many CPUs on purpose, to show that no agent has them.
+    server.run("mesos teams add shop --limit=unpreemptible_cpus:2000");
     let login = server
         .run("mesos logins add ops --rank=admin --program --via=localhost:15055 2> /dev/null");
     laptop.wait_until(&format!(
