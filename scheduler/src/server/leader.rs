@@ -153,6 +153,8 @@ impl Leader {
             let _ = reply.send(Stored { answer, state });
             return;
         }
+        let evicted = self.view.evicted_uploads.load_full();
+        self.feed(Input::EvictedUploads(evicted), context);
         self.requests += 1;
         self.replies.insert(self.requests, reply);
         self.feed(

@@ -222,6 +222,7 @@ fn start_uploads(
         },
         teams: Arc::clone(&view.teams),
         team_bytes: Arc::clone(&view.upload_bytes),
+        evicted: Arc::clone(&view.evicted_uploads),
         named: Box::new(move || {
             view.is_leading().then(|| {
                 let mut named = uploads::Named::by(&view.snapshot());

@@ -30,6 +30,8 @@ pub(super) struct View {
     pub(super) batch_uploads: SharedSnapshot<BTreeSet<Upload>>,
     /// The bytes of the uploads that count for each group.
     pub(super) upload_bytes: SharedSnapshot<BTreeMap<String, u64>>,
+    /// The uploads of old versions that this server lacks.
+    pub(super) evicted_uploads: SharedSnapshot<BTreeSet<Upload>>,
     /// The table of teams, without the use of definitions.
     pub(super) teams: SharedSnapshot<UsageTable>,
     /// The URL of the master, while the framework is subscribed.
@@ -47,6 +49,7 @@ impl View {
             snapshot: SharedSnapshot::default(),
             batch_uploads: SharedSnapshot::default(),
             upload_bytes: SharedSnapshot::default(),
+            evicted_uploads: SharedSnapshot::default(),
             teams: SharedSnapshot::default(),
             master_url: ArcSwapOption::empty(),
             health: Health::default(),

@@ -105,6 +105,7 @@ impl Scheduler {
                 agents.expire_list(turn.now);
             }
             Input::Teams(teams) => self.settings.set_teams(teams),
+            Input::EvictedUploads(uploads) => self.settings.set_evicted_uploads(uploads),
             Input::Tick => {
                 while let Some(timer) = turn.timers.pop_due(turn.now) {
                     self.dispatch_timer(timer, turn);

@@ -1,5 +1,6 @@
 //! The inputs and effects of the decision core.
 
+use std::collections::BTreeSet;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -10,6 +11,7 @@ use messages::v1::master::response::get_agents;
 use messages::v1::offer::Operation;
 use messages::v1::quota::QuotaConfig;
 use messages::v1::{InverseOffer, Offer, OfferId, Task, TaskStatus};
+use model::uploads::Upload;
 use model::claims::{ClaimReport, Claims};
 use model::{AgentId, FrameworkId, TaskId};
 use transfers::descriptions::{Describe, Described};
@@ -70,6 +72,8 @@ pub enum Input {
     Groups(Groups),
     /// The limits of the teams, and their use beside their definitions.
     Teams(Arc<UsageTable>),
+    /// The uploads of old versions that this server no longer has.
+    EvictedUploads(Arc<BTreeSet<Upload>>),
     /// The end of a batch, or the time of [the next timer](super::Scheduler::next_tick).
     Tick,
 }

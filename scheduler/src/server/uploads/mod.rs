@@ -55,6 +55,8 @@ pub struct Settings {
     pub teams: SharedSnapshot<UsageTable>,
     /// Receives the bytes that count for each group, while this scheduler leads.
     pub team_bytes: SharedSnapshot<BTreeMap<String, u64>>,
+    /// Receives the spare uploads that this server lacks.
+    pub evicted: SharedSnapshot<BTreeSet<Upload>>,
 }
 
 /// The uploads that a state names.

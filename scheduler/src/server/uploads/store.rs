@@ -180,7 +180,15 @@ impl UploadStore {
             }
             (usage.check(team, Item::Disk, size)).map_err(PutError::TeamFull)?;
         }
-        self.holdings.admit(upload, self.settings.max_group_bytes)
+        let admitted = self.holdings.admit(upload, self.settings.max_group_bytes);
+        self.publish_evicted();
+        admitted
+    }
+
+    fn publish_evicted(&self) {
+        let spare = self.holdings.spare().iter();
+        let evicted = spare.filter(|it| !self.holdings.has(it)).cloned();
+        self.settings.evicted.store(Arc::new(evicted.collect()));
     }
 
     fn keep(&mut self, from: &Pid, Keep(upload): Keep, context: &mut Context<'_, Self>) {
@@ -284,6 +292,7 @@ impl UploadStore {
 
     fn align_with(&mut self, mut wanted: BTreeSet<Upload>, context: &mut Context<'_, Self>) {
         self.holdings.expire_unwanted(&wanted);
+        self.publish_evicted();
         wanted.retain(|it| !self.holdings.has(it));
         let spare = self.holdings.spare();
         self.metrics

@@ -260,7 +260,7 @@ impl AgentMachine {
             limits: limits(),
         };
         let mut running = agent::start(options, ports, surroundings).await?;
-        site.inspect(|it| it.start_router(self.number, &running.node, scene));
+        site.inspect(|it| it.start_agent_actors(self.number, &running.node, scene));
         let machine = Machine {
             node: running.node.clone(),
             containerizer: self.containerizer.clone(),

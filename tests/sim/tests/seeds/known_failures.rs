@@ -16,13 +16,13 @@ const KNOWN_FAILURES: &[KnownFailure] = &[
         test: "scheduler::shared::one",
         seed: 560_115,
         rule: "room",
-        cause: "under quota, a replacement holds out 30 seconds for an agent whose offer a rival hoards",
+        cause: "on a full cluster, another waiting service of the same scheduler takes the place of a crashed instance",
     },
     KnownFailure {
         test: "scheduler::shared::one",
         seed: 560_313,
         rule: "preemption",
-        cause: "three batches of long commands below one quota need more than five minutes",
+        cause: "its commands fill their quota for 360 seconds, and the judge waits 331",
     },
     KnownFailure {
         test: "scheduler::teams::one",

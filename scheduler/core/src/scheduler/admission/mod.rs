@@ -14,6 +14,7 @@ mod publishing;
 mod service_ports;
 mod steps;
 mod teams;
+mod uploads;
 
 use std::time::Duration;
 

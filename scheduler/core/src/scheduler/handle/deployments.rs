@@ -35,6 +35,7 @@ impl Deployer<'_> {
         admission.check_publishing(&edits)?;
         admission.check_job_order(&edits)?;
         admission.check_teams(&edits)?;
+        admission.check_uploads(&edits)?;
         let locks = edits.locks(self.store);
         if !force && !locks.is_empty() {
             return Err(Refusal::Locked(locks));

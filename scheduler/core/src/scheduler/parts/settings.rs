@@ -8,6 +8,7 @@ use std::time::Duration;
 use extensions::team_usage::{TeamUsage, UsageTable};
 use group_network::Subnet;
 use model::Role;
+use model::uploads::Upload;
 
 use crate::Name;
 use crate::proxy::ProxyConfig;
@@ -52,6 +53,7 @@ pub(crate) struct Settings {
     roles: BTreeSet<Role>,
     /// The latest table of teams, without the use of definitions.
     teams: Arc<UsageTable>,
+    evicted_uploads: Arc<BTreeSet<Upload>>,
     changes: BTreeSet<Changed>,
 }
 
@@ -82,6 +84,7 @@ impl Settings {
             roles: config.roles(state),
             config,
             teams: Arc::default(),
+            evicted_uploads: Arc::default(),
             changes: BTreeSet::new(),
         }
     }
@@ -111,6 +114,14 @@ impl Settings {
 
     pub(crate) fn team_usage(&self, team: &str) -> Option<&TeamUsage> {
         self.teams.get(team)
+    }
+
+    pub(crate) fn set_evicted_uploads(&mut self, uploads: Arc<BTreeSet<Upload>>) {
+        self.evicted_uploads = uploads;
+    }
+
+    pub(crate) fn is_evicted(&self, upload: &Upload) -> bool {
+        self.evicted_uploads.contains(upload)
     }
 
     /// Returns the Unix user of a workload's group, if it has one.

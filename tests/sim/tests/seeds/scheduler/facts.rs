@@ -99,6 +99,8 @@ pub enum Fact {
     Routed(TaskId, BTreeMap<PublishedPort, Vec<Address>>),
     /// An agent has taken a group's list, or has dropped it.
     Listed(usize, GroupName, Option<List>),
+    /// A limit of a team has refused this number of instances.
+    LimitReached(u32),
     /// The operator has copied the scheduler's state.
     Exported,
     /// The operator has stopped the schedulers, and has put that copy in the place of their state.

@@ -22,6 +22,9 @@ pub async fn run(number: usize, disk: Disk, site: Site, scene: Scene) -> turmoil
     args.extend(["--master=master-0:5050", "--user=sim"].map(str::to_owned));
     let team = site.plan.team.map(workloads::group);
     args.extend(team.map(|group| format!("--group_roles={group}=team")));
+    if site.plan.has_limits {
+        args.push("--group_roles=w0=teams/w0,w3=teams/w3".to_owned());
+    }
     let flags = load(&server::PROGRAM, &args);
     let options = Options::read(&flags, |_| None)?.with_detector(scene.detector(&host));
     let options = options.with_auditor(|core, now| {

@@ -2,6 +2,7 @@
 //! the next request.
 
 mod batches;
+mod limits;
 mod moves;
 mod rescues;
 mod restores;
@@ -294,6 +295,7 @@ impl Operator {
             Action::Move(workload, time, end) => self.move_volume(workload, time, end).await?,
             Action::Drain(agent, lasts) => self.drain(agent, lasts).await?,
             Action::AwaitRest(workload, longer) => self.await_rest(workload, longer).await,
+            Action::Overfill => self.overfill().await?,
             Action::Export => self.export(),
             Action::StartFaults(wait) => self.start_faults(wait).await,
             Action::Restore => self.restore("Restore", true).await,
@@ -315,9 +317,12 @@ impl Operator {
                 self.site.plan.name(workload)
             ),
         );
-        self.ask("Scale", vec![(workload, Change::Scale(count))], scale)
-            .await
-            .ok()?;
+        let changes = vec![(workload, Change::Scale(count))];
+        let answer = self.ask("Scale", changes, scale).await;
+        if matches!(answer, Err((403, _))) {
+            self.note(Fact::LimitReached(count));
+        }
+        answer.ok()?;
         self.wanted[workload] = Some(settings);
         Some(())
     }

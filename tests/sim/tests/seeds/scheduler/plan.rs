@@ -3,6 +3,7 @@
 mod batches;
 mod group_volumes;
 mod late_work;
+mod limits;
 mod moving;
 mod networks;
 mod order;
@@ -21,6 +22,7 @@ use zookeeper::model::Settings;
 
 pub use self::batches::DetachedBatch;
 pub use self::group_volumes::{BACKUP, DATABASE};
+pub use self::limits::{LIMITED, MAX_INSTANCES};
 pub use self::moving::MoveEnd;
 pub use self::order::Part;
 pub use self::project::Remedy;
@@ -71,6 +73,8 @@ pub struct Plan {
     pub has_group_volumes: bool,
     /// Whether the services in the short form have images.
     pub has_images: bool,
+    /// Whether the groups of the database and of [`LIMITED`] are teams with limits.
+    pub has_limits: bool,
 }
 
 /// Something that the operator does. Workloads and agents are identified by their numbers.
@@ -108,6 +112,8 @@ pub enum Action {
     Drain(usize, Duration),
     /// Repairs and promotes until a service has all its instances, and for this long afterwards.
     AwaitRest(usize, Duration),
+    /// Fills the database's volume beyond its team's limit, lets it grow until the database is stopped, and cleans up.
+    Overfill,
     /// Copies the scheduler's state.
     Export,
     /// Lets the late faults begin, and waits for this long.
@@ -151,6 +157,7 @@ impl Plan {
             application: None,
             has_group_volumes: false,
             has_images: false,
+            has_limits: false,
             cluster,
         };
         plan.add_actions(rng);

@@ -20,7 +20,7 @@ use super::facts::Fact;
 use super::plan::Plan;
 use super::store::Disk;
 use super::workloads::Program;
-use super::{executor, host, operator, rivals, router};
+use super::{executor, host, operator, rivals, router, storage};
 use crate::events::Event;
 use crate::faults::{self, Kind};
 use crate::hosts::Scene;
@@ -49,6 +49,8 @@ struct Shared {
     lists: BTreeMap<usize, router::Lists>,
     /// The number of actors for those lists that have started.
     routers: u64,
+    /// The megabytes in each volume of the database.
+    volume_size: u64,
     /// The tasks that have passed a check.
     patients: BTreeMap<TaskId, Patient>,
     /// Signals the operator's kill to each task.
@@ -126,13 +128,24 @@ impl Site {
         executor::start(agent, launch, node, self.clone(), scene.observer.clone());
     }
 
-    pub fn start_router(&self, agent: usize, node: &Node, scene: &Scene) {
+    pub fn start_agent_actors(&self, agent: usize, node: &Node, scene: &Scene) {
         let life = {
             let mut shared = self.shared();
             shared.routers += 1;
             shared.routers
         };
         router::start(agent, life, node, self, scene);
+        if self.plan.has_limits {
+            storage::start(node, self, scene);
+        }
+    }
+
+    pub fn volume_size(&self) -> u64 {
+        self.shared().volume_size
+    }
+
+    pub fn set_volume_size(&self, megabytes: u64) {
+        self.shared().volume_size = megabytes;
     }
 
     pub fn lists(&self, agent: usize) -> router::Lists {

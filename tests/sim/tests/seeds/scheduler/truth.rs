@@ -766,6 +766,7 @@ impl Truth {
             | Fact::Probed(_)
             | Fact::Exported
             | Fact::Listed(..)
+            | Fact::LimitReached(_)
             | Fact::RivalSent(..)
             | Fact::RivalKilled(_)
             | Fact::BatchEnded(_)

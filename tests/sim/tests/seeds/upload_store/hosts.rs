@@ -77,6 +77,7 @@ pub async fn run_server(
         }),
         teams: Arc::default(),
         team_bytes: Arc::default(),
+        evicted: Arc::default(),
     };
     node.spawn(
         STORE,

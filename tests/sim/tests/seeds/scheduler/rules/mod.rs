@@ -12,6 +12,7 @@ mod doubt;
 mod excuses;
 mod gates;
 mod images;
+mod limits;
 mod moves;
 mod names;
 mod newest;
@@ -85,6 +86,9 @@ pub const CEILINGS_WITH_RIVALS: [Ceiling; 2] = [("preemption", 5.0), ("room", 56
 
 /// The same for the rule of fairness between teams.
 pub const CEILINGS_WITH_TEAMS: [Ceiling; 1] = [("shares", 80.0)];
+
+/// The same for the rule of a team's limits.
+pub const CEILINGS_WITH_LIMITS: [Ceiling; 1] = [("limits", 35.0)];
 
 /// The same for the rule of jobs that resume.
 pub const CEILINGS_WITH_RESUMING: [Ceiling; 1] = [("resume", 2.0)];
@@ -173,6 +177,7 @@ pub struct Rules {
         CEILINGS.len()
             + CEILINGS_WITH_RIVALS.len()
             + CEILINGS_WITH_TEAMS.len()
+            + CEILINGS_WITH_LIMITS.len()
             + CEILINGS_WITH_RESUMING.len()
             + CEILINGS_WITH_BATCHES.len()
             + CEILINGS_WITH_MOVES.len()
@@ -216,6 +221,7 @@ impl Rules {
                 Box::new(room::Room::default()),
                 Box::new(preemption::Preemption::default()),
                 Box::new(shares::Shares::default()),
+                Box::new(limits::Limits::default()),
                 Box::new(batches::Batches::default()),
             ],
             next_look: Duration::ZERO,
