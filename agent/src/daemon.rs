@@ -59,6 +59,9 @@ pub enum StartError {
     /// The list of the sandboxes that are kept for detached batches can't be read.
     #[error("cannot read the index of results in 'meta/results-v1' of --work_dir: {0}")]
     Results(std::io::Error),
+    /// The lists and members of the groups' networks can't be read.
+    #[error("{0}")]
+    Networks(Box<dyn std::error::Error + Send + Sync>),
     /// The configuration doesn't fit the running tasks, or the reservations and volumes.
     #[error(transparent)]
     Incompatible(#[from] IncompatibleError),
@@ -199,10 +202,12 @@ pub async fn start(
     let published: SharedSnapshot = Arc::new(ArcSwap::from_pointee(core.snapshot()));
     crate::metrics::publish(&published, &ports.containerizer, &node);
     if matches!(node.world(), World::Real) {
-        let uploads = crate::upload_downloads::start(&containers, Arc::clone(&published), &node)?;
+        let uploads = crate::upload_cache::start(&containers, Arc::clone(&published), &node)?;
         ports.containerizer.use_uploads(uploads);
-        let probe_port = containers.isolators.networks.probe_port;
-        crate::group_networks::start(&ports.containerizer, probe_port, &node)?;
+        if let Some(routers) = ports.containerizer.routers() {
+            let networks = agent_network::start(routers, &node).map_err(StartError::Networks)?;
+            ports.containerizer.use_networks(networks);
+        }
         crate::storage::start(&published, node.pid(ACTOR), &node)?;
     }
     crate::image_requests::start(&ports.containerizer, &node)?;

@@ -4,25 +4,31 @@
 //! [`start`] runs an agent on its own node, so a process can have several. [`Ports`] contains the
 //! agent's interfaces to the machine.
 
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
+
 mod actor;
+#[allow(clippy::disallowed_methods)]
 mod api;
+#[allow(clippy::disallowed_methods)]
 mod checkpoints;
 mod containers;
 mod daemon;
+#[allow(clippy::disallowed_methods)]
 mod disk;
 mod disk_space;
 mod domain_socket;
 mod effects;
 mod executor_tokens;
 mod flags;
-mod group_networks;
 mod image_requests;
 mod inspection;
 mod launch_trace;
+#[allow(clippy::disallowed_methods)]
 mod leader;
 mod login;
 mod machine;
 mod machine_name;
+#[allow(clippy::disallowed_methods)]
 mod metrics;
 mod nested;
 mod options;
@@ -33,9 +39,11 @@ mod results;
 mod storage;
 mod takeover;
 mod unimplemented;
+#[allow(clippy::disallowed_methods)]
 mod upload_cache;
-mod upload_downloads;
+pub mod upload_downloads;
 mod usage;
+#[allow(clippy::disallowed_methods)]
 mod volume_copies;
 mod work_dir;
 

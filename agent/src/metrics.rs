@@ -13,8 +13,6 @@ use crate::actor::SharedSnapshot;
 
 /// The start of the keys for images.
 const PROVISIONER: &str = "containerizer/mesos/provisioner";
-/// The start of the keys for the networks of groups.
-const GROUPS: &str = "containerizer/mesos/group_networks";
 
 /// Adds the agent's metrics to those of the node.
 pub(crate) fn publish(
@@ -40,14 +38,11 @@ pub(crate) fn publish(
         let of_images =
             of_images.map(|(name, count)| (format!("{PROVISIONER}/{name}"), count as f64));
         let networks = containerizer.network_load();
-        let of_groups = [
-            ("lists", networks.groups.lists),
-            ("routers", networks.groups.routers),
-            ("failed", networks.groups.failed),
-            ("silent_peers", networks.groups.silent_peers),
-        ];
-        let of_groups = of_groups.map(|(name, count)| (format!("{GROUPS}/{name}"), count as f64));
         let counted = [
+            (
+                "containerizer/mesos/cni/forwarding_off",
+                u64::from(networks.lacks_forwarding),
+            ),
             (
                 "containerizer/mesos/cni/plugins_active",
                 networks.plugins_active as u64,
@@ -83,7 +78,6 @@ pub(crate) fn publish(
             .into_iter()
             .chain(counted.map(|(name, count)| (name.to_owned(), count as f64)))
             .chain(of_images)
-            .chain(of_groups)
             .collect()
     });
 }

@@ -1,23 +1,75 @@
 //! The archives of the uploads that this agent has fetched. Only the agent's user can read them.
 
 use std::fs::{self, DirBuilder, File};
-use std::io;
+use std::io::{self, Write};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::SystemTime;
+
+use containerizer::{Answer, UploadSource};
+use model::Role;
+use model::uploads::Upload;
+use runtime::{Node, Placement, SpawnError};
+
+use crate::actor::SharedSnapshot;
+use crate::upload_downloads::{self, Cache, UploadDownloads};
 
 /// The least size with which a file counts. This limits the number of files.
 const MIN_FILE_BYTES: u64 = 256 << 10;
 
-pub(crate) struct UploadCache {
-    pub(crate) folder: PathBuf,
-    pub(crate) max_bytes: u64,
+struct UploadCache {
+    folder: PathBuf,
+    max_bytes: u64,
+}
+
+/// The containerizer's way to the actor.
+#[derive(Debug)]
+struct Source(Node);
+
+/// Starts the actor that downloads into this cache. It has a thread of its own, since it waits for the disk.
+pub(crate) fn start(
+    options: &containerizer::Options,
+    agent: SharedSnapshot,
+    node: &Node,
+) -> Result<Box<dyn UploadSource>, SpawnError> {
+    let cache = UploadCache {
+        folder: options.fetcher_cache_dir.join("uploads"),
+        max_bytes: options.fetcher_cache_bytes,
+    };
+    let master = move || Some(agent.load().state.master.as_ref()?.pid.clone());
+    node.spawn(
+        upload_downloads::ACTOR,
+        UploadDownloads::new(cache, master),
+        Placement::OwnThread,
+    )?;
+    Ok(Box::new(Source(node.clone())))
+}
+
+impl UploadSource for Source {
+    fn open(&self, upload: Upload, role: Role) -> Answer<Result<Arc<File>, String>> {
+        Box::pin(upload_downloads::open::<UploadCache>(
+            self.0.clone(),
+            upload,
+            role,
+        ))
+    }
 }
 
 /// The file of a download. It is removed unless it gets into the cache.
-pub(crate) struct PartialFile {
-    pub(crate) file: File,
+struct PartialFile {
+    file: File,
     path: PathBuf,
+}
+
+impl Write for PartialFile {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.file.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
+    }
 }
 
 impl Drop for PartialFile {
@@ -27,16 +79,19 @@ impl Drop for PartialFile {
     }
 }
 
-impl UploadCache {
+impl Cache for UploadCache {
+    type Archive = Arc<File>;
+    type Partial = PartialFile;
+
     /// Opens an entry of this size, and marks it as used.
-    pub(crate) fn open(&self, name: &str, bytes: u64) -> Option<File> {
+    fn open(&self, name: &str, bytes: u64) -> Option<Arc<File>> {
         let file = File::open(self.folder.join(name)).ok()?;
         file.set_modified(SystemTime::now()).ok()?;
-        (file.metadata().ok()?.len() == bytes).then_some(file)
+        (file.metadata().ok()?.len() == bytes).then(|| file.into())
     }
 
     /// Creates the file of a download. Its name is random, since agents may share the folder.
-    pub(crate) fn create(&self) -> io::Result<PartialFile> {
+    fn create(&self) -> io::Result<PartialFile> {
         DirBuilder::new()
             .recursive(true)
             .mode(0o700)
@@ -51,7 +106,7 @@ impl UploadCache {
     }
 
     /// Makes a download an entry. The returned file stays readable even if the cache has no room for it.
-    pub(crate) fn insert(&self, name: &str, download: &PartialFile) -> io::Result<File> {
+    fn insert(&self, name: &str, download: PartialFile) -> io::Result<Arc<File>> {
         download.file.sync_data()?;
         match fs::rename(&download.path, self.folder.join(name)) {
             // Another download has needed the space.
@@ -59,9 +114,11 @@ impl UploadCache {
             renamed => renamed?,
         }
         self.evict()?;
-        download.file.try_clone()
+        download.file.try_clone().map(Arc::new)
     }
+}
 
+impl UploadCache {
     /// Removes the least recently used files until the others fit.
     fn evict(&self) -> io::Result<()> {
         let mut files = Vec::new();
@@ -93,7 +150,7 @@ mod tests {
             folder: folder.path().to_owned(),
             max_bytes: 2 * MIN_FILE_BYTES,
         };
-        let add = |name| cache.insert(name, &cache.create().unwrap()).unwrap();
+        let add = |name| cache.insert(name, cache.create().unwrap()).unwrap();
         for name in ["a", "b"] {
             add(name).set_modified(SystemTime::UNIX_EPOCH).unwrap();
         }

@@ -1,7 +1,10 @@
 //! The master daemon: the actors, HTTP endpoints and registry around the core in `master-core`.
 
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
+
 mod actor;
 mod allocator;
+#[allow(clippy::disallowed_methods)]
 mod api;
 mod busy_frameworks;
 mod calls;

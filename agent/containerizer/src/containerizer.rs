@@ -9,8 +9,8 @@ use std::process::ExitStatus;
 use std::sync::Arc;
 use std::time::Duration;
 
+use agent_network::Routers;
 use extensions::images::{FilesId, Outcome, Resolve};
-use group_network::{Report, Update};
 use messages::v1;
 use model::Role;
 use model::ids::ContainerId;
@@ -145,11 +145,13 @@ pub trait Containerizer: Send + Sync + fmt::Debug {
         NetworkLoad::default()
     }
 
-    /// Puts a scheduler's lists of groups' networks into effect. Returns `None` if this containerizer has no networks,
-    /// or the agent is about to end.
-    fn update_networks(&self, _update: Update) -> Answer<Option<Report>> {
-        Box::pin(async { None })
+    /// Returns the machine's side of the networks of groups, if this containerizer has networks.
+    fn routers(&self) -> Option<Arc<dyn Routers>> {
+        None
     }
+
+    /// Sets the actor through which containers join those networks. Only the first call counts.
+    fn use_networks(&self, _actor: agent_network::Handle) {}
 
     /// Finds or pulls an image for a scheduler, and reports the progress.
     fn resolve_image(&self, _request: Resolve, _report: ReportProgress) -> Answer<Outcome> {
@@ -180,8 +182,8 @@ pub trait UploadSource: Send + Sync + fmt::Debug {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct NetworkLoad {
-    /// The networks of groups.
-    pub groups: GroupLoad,
+    /// Whether containers have networks, and the machine forwards no packets of IPv4.
+    pub lacks_forwarding: bool,
     /// CNI plugins that run.
     pub plugins_active: usize,
     /// Ended containers that have failed to leave their networks, and still try.
@@ -190,19 +192,6 @@ pub struct NetworkLoad {
     pub rules_restored: u64,
     /// Failed attempts to read or restore those rules.
     pub rule_restore_errors: u64,
-}
-
-/// The current numbers of the networks of groups.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct GroupLoad {
-    /// Networks of which the agent has a list.
-    pub lists: usize,
-    /// Networks in which the agent has containers.
-    pub routers: usize,
-    /// Networks whose list is not in effect.
-    pub failed: usize,
-    /// Machines that a tunnel doesn't reach, counted for each network.
-    pub silent_peers: usize,
 }
 
 /// Measurements by container.

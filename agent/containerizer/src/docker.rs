@@ -528,11 +528,12 @@ impl Containerizer for DockerContainerizer {
         self.mesos.network_load()
     }
 
-    fn update_networks(
-        &self,
-        update: group_network::Update,
-    ) -> Answer<Option<group_network::Report>> {
-        self.mesos.update_networks(update)
+    fn routers(&self) -> Option<Arc<dyn agent_network::Routers>> {
+        self.mesos.routers()
+    }
+
+    fn use_networks(&self, actor: agent_network::Handle) {
+        self.mesos.use_networks(actor);
     }
 
     fn use_uploads(&self, source: Box<dyn UploadSource>) {

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::sync::Arc;
 
-use group_network::{Report, Update};
+use agent_network::Routers;
 use images::Lease;
 use launch::{LaunchInfo, Namespaces, Volume};
 use messages::v1::{ContainerStatus, DeviceAccess, LinuxInfo, ResourceStatistics};
@@ -110,10 +110,13 @@ pub(crate) trait Isolator: Send + Sync + fmt::Debug {
         None
     }
 
-    /// Puts a scheduler's lists of groups' networks into effect, if this isolator provides networks. Must not block.
-    fn update_networks(&self, _update: Update) -> Answer<Option<Report>> {
-        Box::pin(async { None })
+    /// Returns the machine's side of the networks of groups, if this isolator provides networks.
+    fn routers(&self) -> Option<Arc<dyn Routers>> {
+        None
     }
+
+    /// Sets the actor through which containers join those networks.
+    fn use_networks(&self, _actor: agent_network::Handle) {}
 
     /// Takes over a container of an earlier agent, which may have used another launcher or other isolators.
     fn recover<'a>(&'a self, _container: &'a Container) -> IsolatorFuture<'a> {

@@ -41,8 +41,8 @@ mod walk;
 pub use cgroups::CgroupError;
 pub use command::{CommandError, DEFAULT_PATH};
 pub use containerizer::{
-    Answer, ContainerConfig, Containerizer, Counters, DestroyError, GroupLoad, LaunchError,
-    Launched, Limitation, LimitedResource, NetworkLoad, RecoverError, ReportProgress, Termination,
+    Answer, ContainerConfig, Containerizer, Counters, DestroyError, LaunchError, Launched,
+    Limitation, LimitedResource, NetworkLoad, RecoverError, ReportProgress, Termination,
     UploadSource, UsageError, Usages,
 };
 pub use docker::{DockerContainerizer, DockerOptions};

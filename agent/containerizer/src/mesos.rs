@@ -19,7 +19,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use extensions::images::{FilesId, Outcome, Resolve};
-use group_network::{Report, Update};
 use messages::v1;
 use model::ids::ContainerId;
 use model::sandbox::SHARED_UPLOADS;
@@ -446,10 +445,13 @@ impl Containerizer for MesosContainerizer {
             .unwrap_or_default()
     }
 
-    fn update_networks(&self, update: Update) -> Answer<Option<Report>> {
-        match self.shared.isolators.networks() {
-            Some(isolator) => isolator.update_networks(update),
-            None => Box::pin(ready(None)),
+    fn routers(&self) -> Option<Arc<dyn agent_network::Routers>> {
+        self.shared.isolators.networks()?.routers()
+    }
+
+    fn use_networks(&self, actor: agent_network::Handle) {
+        if let Some(isolator) = self.shared.isolators.networks() {
+            isolator.use_networks(actor);
         }
     }
 

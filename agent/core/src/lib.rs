@@ -5,6 +5,8 @@
 //! [`Effect`]s. The shell around it (crate `agent`) converts messages, calls and timers to inputs,
 //! and carries out the effects.
 
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
+
 mod agent;
 pub mod checkpoint;
 mod command_executor;

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use group_network::Subnet;
+use group_network::{MAX_FURTHER_NETWORKS, Subnet, TASKS_PREFIX};
 use simple_dns::rdata::{A, RData};
 use simple_dns::{
     CLASS, OPCODE, Packet, PacketFlag, QTYPE, RCODE, ResourceRecord, TYPE, header_buffer,
@@ -10,6 +10,12 @@ use simple_dns::{
 
 /// Time for which clients may keep an answer. A name gets another address only if its service is deleted.
 const TTL_SECONDS: u32 = 30;
+/// The same for a list of instances, which changes with each rollout.
+const TASKS_TTL_SECONDS: u32 = 5;
+/// Maximum size of a response over UDP, see RFC 1035, 4.2.1. A client asks again over TCP for a longer one.
+pub(crate) const MAX_DATAGRAM_BYTES: usize = 512;
+/// Size of an address in a response, with a pointer for its name.
+const RECORD_BYTES: usize = 16;
 /// Maximum number of name servers that are tried, as in the C library.
 const MAX_SERVERS: usize = 3;
 /// Size of a message's header.
@@ -20,6 +26,8 @@ const HEADER_BYTES: usize = 12;
 pub(crate) struct Client {
     /// Its host name in lower case, with its address.
     own: Option<(String, Ipv4Addr)>,
+    /// A line `ADDRESS NAME` for each name that only it has.
+    pub(crate) names: String,
     /// The name servers for names outside the group.
     pub(crate) servers: Vec<IpAddr>,
 }
@@ -40,7 +48,11 @@ impl Client {
             .flat_map(str::parse)
             .take(MAX_SERVERS)
             .collect();
-        Self { own, servers }
+        Self {
+            own,
+            servers,
+            names: String::new(),
+        }
     }
 }
 
@@ -52,8 +64,45 @@ pub(crate) enum Step {
     Forward,
 }
 
-/// Decides about a message. `names` has a line `ADDRESS NAME` for each name of the group.
-pub(crate) fn decide(message: &[u8], client: &Client, names: &str, subnet: Subnet) -> Step {
+/// The group in which a client asks. Each of its files has lines `ADDRESS NAME`.
+pub(crate) struct Group {
+    pub(crate) subnet: Subnet,
+    /// Reads the file `names` or `tasks`.
+    pub(crate) read: fn(&str) -> String,
+}
+
+impl Group {
+    /// Returns the addresses of a name, or `None` if it is none of the client's networks.
+    fn addresses(&self, name: &str, client: &Client) -> Option<Vec<Ipv4Addr>> {
+        let own = client.own.as_ref().filter(|it| it.0 == name);
+        let found = own
+            .map(|it| vec![it.1])
+            .or_else(|| find(&client.names, name));
+        found
+            .or_else(|| find(&(self.read)("names"), name))
+            .or_else(|| {
+                let service = name.strip_prefix(TASKS_PREFIX)?;
+                if find(&(self.read)("names"), service).is_some() {
+                    return Some(find(&(self.read)("tasks"), name).unwrap_or_default());
+                }
+                // A service of a further network has no instances.
+                find(&client.names, service).map(|_| Vec::new())
+            })
+    }
+}
+
+/// Returns the addresses of a name in a file, if it has any.
+fn find(file: &str, name: &str) -> Option<Vec<Ipv4Addr>> {
+    let lines = file.lines().filter_map(|it| it.split_once(' '));
+    let addresses: Vec<_> = lines
+        .filter(|it| it.1 == name)
+        .flat_map(|it| it.0.parse())
+        .collect();
+    (!addresses.is_empty()).then_some(addresses)
+}
+
+/// Decides about a message. A response of our own has at most `max_bytes`.
+pub(crate) fn decide(message: &[u8], client: &Client, group: &Group, max_bytes: usize) -> Step {
     if message.len() < HEADER_BYTES || is_response(message) {
         return Step::Ignore;
     }
@@ -65,25 +114,33 @@ pub(crate) fn decide(message: &[u8], client: &Client, names: &str, subnet: Subne
         return failure(message).map_or(Step::Ignore, Step::Respond);
     };
     let name = question.qname.to_string().to_ascii_lowercase();
-    let own = client
-        .own
-        .iter()
-        .map(|(name, address)| (name.as_str(), *address));
-    let lines = names.lines().filter_map(|it| it.split_once(' '));
-    let services = lines.filter_map(|(address, name)| Some((name, address.parse().ok()?)));
     let mut response = response_to(&query);
-    if let Some((_, address)) = own.chain(services).find(|it| it.0 == name) {
+    if let Some(mut addresses) = group.addresses(&name, client) {
         // Other types, such as AAAA, get an empty answer. nginx takes an error for one as the name's.
-        if matches!(question.qtype, QTYPE::TYPE(TYPE::A) | QTYPE::ANY) {
-            let data = RData::A(A::from(address));
-            response.answers.push(ResourceRecord::new(
+        if !matches!(question.qtype, QTYPE::TYPE(TYPE::A) | QTYPE::ANY) {
+            addresses.clear();
+        }
+        let room = max_bytes.saturating_sub(message.len()) / RECORD_BYTES;
+        if addresses.len() > room {
+            response.set_flags(PacketFlag::TRUNCATION);
+        }
+        let ttl = if name.starts_with(TASKS_PREFIX) {
+            TASKS_TTL_SECONDS
+        } else {
+            TTL_SECONDS
+        };
+        let record = |it| {
+            ResourceRecord::new(
                 question.qname.clone(),
                 CLASS::IN,
-                TTL_SECONDS,
-                data,
-            ));
-        }
-    } else if reversed(&name).is_some_and(|it| subnet.overlaps(it, Ipv4Addr::BROADCAST)) {
+                ttl,
+                RData::A(A::from(it)),
+            )
+        };
+        response
+            .answers
+            .extend(addresses.into_iter().take(room).map(record));
+    } else if reversed(&name).is_some_and(|it| is_internal(it, group.subnet)) {
         // Databases look each client up, and would wait for servers that can't know it.
         *response.rcode_mut() = RCODE::NameError;
     } else {
@@ -127,6 +184,14 @@ fn response_to<'a>(query: &Packet<'a>) -> Packet<'a> {
     response
 }
 
+/// Returns whether an address is in the group's subnet, or in that of a further network.
+fn is_internal(address: Ipv4Addr, subnet: Subnet) -> bool {
+    let further = (1..=MAX_FURTHER_NETWORKS).filter_map(|it| subnet.beside(it));
+    further
+        .chain([subnet])
+        .any(|it| it.overlaps(address, Ipv4Addr::BROADCAST))
+}
+
 /// Returns the address of a reverse lookup.
 fn reversed(name: &str) -> Option<Ipv4Addr> {
     let address: Ipv4Addr = name.strip_suffix(".in-addr.arpa")?.parse().ok()?;
@@ -152,12 +217,23 @@ mod tests {
     }
 
     fn step(message: &[u8]) -> Step {
-        let client = Client::parse([10, 232, 1, 1].into(), "container c\nhostname Web\n");
+        let mut client = Client::parse([10, 232, 1, 1].into(), "container c\nhostname Web\n");
+        client.names = "10.232.1.1 shop\n10.233.0.9 caddy\n".to_owned();
+        let read = |file: &str| match file {
+            "names" => {
+                "10.232.0.2 db\n10.232.0.3 web\n10.232.0.4 shop\n10.232.0.5 many\n".to_owned()
+            }
+            _ => (0..100).fold(
+                "10.232.1.2 tasks.db\n10.232.1.3 tasks.db\n".to_owned(),
+                |file, it| format!("{file}10.232.2.{it} tasks.many\n"),
+            ),
+        };
+        let subnet = Subnet::DEFAULT;
         decide(
             message,
             &client,
-            "10.232.0.2 db\n10.232.0.3 web\n",
-            Subnet::DEFAULT,
+            &Group { subnet, read },
+            MAX_DATAGRAM_BYTES,
         )
     }
 
@@ -181,6 +257,8 @@ mod tests {
         let found = |address: &str| Some((RCODE::NoError, vec![address.to_owned()]));
         assert_eq!(ask("dB", TYPE::A), found("10.232.0.2"));
         assert_eq!(ask("web", TYPE::A), found("10.232.1.1"));
+        assert_eq!(ask("shop", TYPE::A), found("10.232.1.1"));
+        assert_eq!(ask("caddy", TYPE::A), found("10.233.0.9"));
         assert_eq!(ask("db", TYPE::AAAA), Some((RCODE::NoError, vec![])));
         assert_eq!(
             ask("2.1.232.10.in-addr.arpa", TYPE::PTR),
@@ -188,6 +266,25 @@ mod tests {
         );
         assert_eq!(ask("2.1.0.10.in-addr.arpa", TYPE::PTR), None);
         assert_eq!(ask("db.example", TYPE::A), None);
+    }
+
+    #[test]
+    fn tasks_lists_the_instances_and_says_when_a_datagram_is_too_short_for_them() {
+        assert_eq!(
+            ask("tasks.db", TYPE::A).unwrap().1,
+            ["10.232.1.2", "10.232.1.3"]
+        );
+        assert_eq!(ask("tasks.web", TYPE::A), Some((RCODE::NoError, vec![])));
+        assert_eq!(ask("tasks.example", TYPE::A), None);
+        let Step::Respond(bytes) = step(&query("tasks.many", TYPE::A)) else {
+            panic!("no response");
+        };
+        assert!(bytes.len() <= MAX_DATAGRAM_BYTES);
+        assert!(
+            Packet::parse(&bytes)
+                .unwrap()
+                .has_flags(PacketFlag::TRUNCATION)
+        );
     }
 
     #[test]

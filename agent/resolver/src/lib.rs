@@ -4,12 +4,14 @@
 //! process of its own, so that names resolve while the agent is down, and the agent parses no packet of a container.
 //!
 //! The agent starts it in the router's folder, with a UDP socket as standard input and a TCP listener as standard
-//! output. It reads two files for each query, so it needs no other word from the agent: `names`, and `clients/ADDRESS`.
+//! output. It reads its files for each query, so it needs no other word from the agent: `names`, `tasks`, and the
+//! container's two in `clients`.
 
 mod answer;
+mod upstream;
 
 use std::io::{self, Read as _, Write as _};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
+use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::os::fd::AsFd as _;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -19,24 +21,18 @@ use std::{env, fs, thread};
 use group_network::Subnet;
 use nix::unistd::{Gid, Uid, setgid, setgroups, setuid};
 
-use answer::{Client, Step};
+use answer::{Client, Group, MAX_DATAGRAM_BYTES, Step};
 
 /// The user and group of the process. No task has them, unlike those of `nobody`.
 const UNPRIVILEGED_ID: u32 = 65533;
 
 /// Maximum number of queries that are forwarded at a time, and of TCP connections.
 const MAX_THREADS: usize = 128;
-/// Time for a name server to answer. Clients usually wait 5 seconds, so a second server has its chance.
-const SERVER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time after which an idle client's connection is closed.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Delay after a socket has failed, as when the process has too many files.
 const ERROR_DELAY: Duration = Duration::from_millis(100);
 const MAX_MESSAGE_BYTES: usize = u16::MAX as usize;
-const DNS_PORT: u16 = 53;
-
-/// Sends a query to a name server, and returns its response.
-type Exchange = fn(SocketAddr, &[u8]) -> io::Result<Vec<u8>>;
 
 /// Runs the program.
 pub fn main() -> ExitCode {
@@ -70,23 +66,25 @@ fn serve_udp(socket: UdpSocket, subnet: Subnet) -> ! {
             continue;
         };
         let (query, client) = (buffer.get(..length).unwrap_or_default(), client(from));
-        let response = match answer::decide(query, &client, &read("names"), subnet) {
-            Step::Ignore => None,
-            Step::Respond(response) => Some(response),
-            Step::Forward => {
-                let (socket, owned) = (Arc::clone(&socket), query.to_vec());
-                // Each thread holds the socket.
-                let has_room = Arc::strong_count(&socket) <= MAX_THREADS + 1;
-                let work =
-                    move || forward(&owned, &client, over_udp).map(|it| socket.send_to(&it, from));
-                let has_started = has_room && thread::Builder::new().spawn(work).is_ok();
-                if has_started {
-                    None
-                } else {
-                    answer::failure(query)
+        let response =
+            match answer::decide(query, &client, &Group { subnet, read }, MAX_DATAGRAM_BYTES) {
+                Step::Ignore => None,
+                Step::Respond(response) => Some(response),
+                Step::Forward => {
+                    let (socket, owned) = (Arc::clone(&socket), query.to_vec());
+                    // Each thread holds the socket.
+                    let has_room = Arc::strong_count(&socket) <= MAX_THREADS + 1;
+                    let work = move || {
+                        upstream::over_udp(&owned, &client).map(|it| socket.send_to(&it, from))
+                    };
+                    let has_started = has_room && thread::Builder::new().spawn(work).is_ok();
+                    if has_started {
+                        None
+                    } else {
+                        answer::failure(query)
+                    }
                 }
-            }
-        };
+            };
         // A client repeats a query that gets no response.
         let _ = response.map(|it| socket.send_to(&it, from));
     }
@@ -114,11 +112,12 @@ fn converse(mut stream: TcpStream, from: SocketAddr, subnet: Subnet) -> io::Resu
     stream.set_write_timeout(Some(CLIENT_TIMEOUT))?;
     loop {
         let (query, client) = (receive(&mut stream)?, client(from));
-        let response = match answer::decide(&query, &client, &read("names"), subnet) {
-            Step::Ignore => None,
-            Step::Respond(response) => Some(response),
-            Step::Forward => forward(&query, &client, over_tcp),
-        };
+        let response =
+            match answer::decide(&query, &client, &Group { subnet, read }, MAX_MESSAGE_BYTES) {
+                Step::Ignore => None,
+                Step::Respond(response) => Some(response),
+                Step::Forward => upstream::over_tcp(&query, &client),
+            };
         send(&mut stream, &response.ok_or(io::ErrorKind::InvalidData)?)?;
     }
 }
@@ -128,40 +127,10 @@ fn read(path: &str) -> String {
 }
 
 fn client(from: SocketAddr) -> Client {
-    Client::parse(from.ip(), &read(&format!("clients/{}", from.ip())))
-}
-
-/// Returns the response of the first name server that has one, or else a failure.
-fn forward(query: &[u8], client: &Client, exchange: Exchange) -> Option<Vec<u8>> {
-    let mut responses = client
-        .servers
-        .iter()
-        .flat_map(|it| exchange((*it, DNS_PORT).into(), query));
-    let response = responses.find(|it| answer::is_usable(query, it));
-    response.or_else(|| answer::failure(query))
-}
-
-fn over_udp(server: SocketAddr, query: &[u8]) -> io::Result<Vec<u8>> {
-    let own: IpAddr = if server.is_ipv4() {
-        Ipv4Addr::UNSPECIFIED.into()
-    } else {
-        Ipv6Addr::UNSPECIFIED.into()
-    };
-    let (socket, mut response) = (UdpSocket::bind((own, 0))?, vec![0; MAX_MESSAGE_BYTES]);
-    socket.set_read_timeout(Some(SERVER_TIMEOUT))?;
-    socket.connect(server)?;
-    socket.send(query)?;
-    let length = socket.recv(&mut response)?;
-    response.truncate(length);
-    Ok(response)
-}
-
-fn over_tcp(server: SocketAddr, query: &[u8]) -> io::Result<Vec<u8>> {
-    let mut stream = TcpStream::connect_timeout(&server, SERVER_TIMEOUT)?;
-    stream.set_read_timeout(Some(SERVER_TIMEOUT))?;
-    stream.set_write_timeout(Some(SERVER_TIMEOUT))?;
-    send(&mut stream, query)?;
-    receive(&mut stream)
+    let file = format!("clients/{}", from.ip());
+    let mut client = Client::parse(from.ip(), &read(&file));
+    client.names = read(&format!("{file}.names"));
+    client
 }
 
 /// Sends a message after its length, see RFC 1035, 4.2.2.

@@ -216,6 +216,11 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "Machines that a group's tunnel doesn't reach, counted for each group.",
     ),
     Description::gauge(
+        "containerizer/mesos/cni/forwarding_off",
+        "agent_ip_forwarding_off",
+        "1 while containers have networks of their own, and net.ipv4.ip_forward is 0.",
+    ),
+    Description::gauge(
         "containerizer/mesos/cni/plugins_active",
         "agent_cni_plugins_active",
         "CNI plugins that run. At 32, further calls wait.",

@@ -8,6 +8,8 @@
 //! cheap, and any thread can read the snapshots. `handle` contains the input handlers, with one
 //! file for each kind of exchange.
 
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
+
 pub mod agents;
 pub mod allocator;
 mod amounts;

@@ -28,6 +28,15 @@ pub const NETWORK: &str = "mesos-group";
 /// Maximum number of lists that an agent keeps.
 pub const MAX_GROUPS: usize = 1000;
 
+/// Maximum number of other groups' networks that a container joins.
+pub const MAX_FURTHER_NETWORKS: usize = 7;
+
+/// The beginning of the name that lists a service's instances.
+pub const TASKS_PREFIX: &str = "tasks.";
+
+/// The label of a [`request`] with a name that leads to the container itself.
+const OWN_NAME_LABEL: &str = "own_name";
+
 /// The label of a [`request`] that names the group.
 const GROUP_LABEL: &str = "group";
 
@@ -35,7 +44,8 @@ const GROUP_LABEL: &str = "group";
 const MACHINE_PORT_LABEL: &str = "machine_port";
 
 /// Returns the entry of `network_infos` that asks for a group's network. It follows that of the bridge, which is the
-/// container's way out. Only the mapped ports can be reached through the bridge.
+/// container's way out. Only the mapped ports can be reached through the bridge. Further entries of this kind ask for
+/// the networks of other groups.
 pub fn request(group: &GroupName) -> NetworkInfo {
     let label = Label {
         key: GROUP_LABEL.to_owned(),
@@ -56,6 +66,22 @@ pub fn open_to_machine(request: &mut NetworkInfo, protocol: &str, port: u16) {
         key: MACHINE_PORT_LABEL.to_owned(),
         value: Some(format!("{port}/{protocol}")),
     });
+}
+
+/// Adds a name of the container's service to the [`request`] for its own network.
+pub fn add_own_name(request: &mut NetworkInfo, name: &HostName) {
+    request.labels.get_or_insert_default().labels.push(Label {
+        key: OWN_NAME_LABEL.to_owned(),
+        value: Some(name.to_string()),
+    });
+}
+
+/// Iterates over the names that [`add_own_name`] has added.
+pub fn own_names(request: &NetworkInfo) -> impl Iterator<Item = Result<HostName, ValueError>> {
+    let labels = request.labels.iter().flat_map(|it| &it.labels);
+    labels
+        .filter(|it| it.key == OWN_NAME_LABEL)
+        .map(|it| it.value().parse())
 }
 
 /// Iterates over the unchecked protocols and numbers that [`open_to_machine`] has added.

@@ -7,6 +7,8 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::{MAX_FURTHER_NETWORKS, TASKS_PREFIX};
+
 /// Maximum length of a group's name.
 const MAX_GROUP_BYTES: usize = 255;
 /// Maximum lengths of a name in DNS, and of each of its labels.
@@ -93,6 +95,13 @@ checked_text!(
     PublicKey, is_key, Key
 );
 
+impl HostName {
+    /// Returns the name that lists the service's instances, as in Swarm.
+    pub fn of_tasks(&self) -> String {
+        format!("{TASKS_PREFIX}{self}")
+    }
+}
+
 fn is_group(text: &str) -> bool {
     let is_allowed = |it: char| it.is_ascii_alphanumeric() || "/._-".contains(it);
     (1..=MAX_GROUP_BYTES).contains(&text.len()) && text.chars().all(is_allowed)
@@ -146,6 +155,32 @@ impl Subnet {
     pub const fn assignable(self) -> RangeInclusive<Ipv4Addr> {
         let first = self.first.to_bits();
         Ipv4Addr::from_bits(first + 2)..=Ipv4Addr::from_bits((first | !self.mask()) - 1)
+    }
+
+    /// Returns the length of its prefix.
+    pub const fn prefix_bits(self) -> u32 {
+        self.prefix_bits
+    }
+
+    /// Returns whether another subnet has as many addresses.
+    pub const fn has_size_of(self, other: Self) -> bool {
+        self.prefix_bits == other.prefix_bits
+    }
+
+    /// Returns the subnet in which a container sees its further network with this number, from 1 on: 10.233.0.0/16 for
+    /// the first beside 10.232.0.0/16. They are all in one block of eight. Returns `None` if it is not private.
+    pub fn beside(self, number: usize) -> Option<Self> {
+        let number = (1..=MAX_FURTHER_NETWORKS)
+            .contains(&number)
+            .then_some(number as u32)?;
+        let first = self.first.to_bits() ^ (number << (u32::BITS - self.prefix_bits));
+        let text = format!("{}/{}", Ipv4Addr::from_bits(first), self.prefix_bits);
+        text.parse().ok()
+    }
+
+    /// Returns its address at the position that `address` has in a subnet of the same size.
+    pub const fn translate(self, address: Ipv4Addr) -> Ipv4Addr {
+        Ipv4Addr::from_bits(self.first.to_bits() | (address.to_bits() & !self.mask()))
     }
 
     /// Returns whether a route to `destination` with this mask leads to any address of the subnet.
@@ -227,6 +262,16 @@ mod tests {
         format!("{}\nA=", "A".repeat(41))
             .parse::<PublicKey>()
             .unwrap_err();
+    }
+
+    #[test]
+    fn further_networks_are_seen_in_private_subnets_beside_the_own() {
+        let beside =
+            |own: &str, number| Some(own.parse::<Subnet>().unwrap().beside(number)?.to_string());
+        assert_eq!(beside("10.232.0.0/16", 7).unwrap(), "10.239.0.0/16");
+        assert_eq!(beside("172.31.0.0/16", 1).unwrap(), "172.30.0.0/16");
+        assert_eq!(beside("10.232.0.0/16", 8), None);
+        assert_eq!(beside("192.168.0.0/16", 1), None);
     }
 
     #[test]

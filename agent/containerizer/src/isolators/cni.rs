@@ -30,7 +30,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::join;
-use group_network::{Report, Update};
 use messages::v1::network_info::{IpAddress, Protocol};
 use messages::v1::{ContainerStatus, NetworkInfo, ResourceStatistics};
 use model::ids::ContainerId;
@@ -41,12 +40,12 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::{IsolatorOptions, confinement};
 use crate::blocking;
 use crate::container::{Container, Kind};
-use crate::containerizer::{Answer, NetworkLoad};
+use crate::containerizer::NetworkLoad;
 use crate::isolator::{Additions, Isolator, IsolatorError, IsolatorFuture, NewContainer};
 use crate::process_table::Entry;
 use attachments::Attachments;
 use config::Network;
-use group::{Groups, Member};
+use group::{Groups, Joiner};
 use plugin::Plugins;
 use result::Addressing;
 
@@ -92,7 +91,7 @@ pub(super) struct Cni(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     options: NetworkOptions,
-    groups: Arc<Groups>,
+    groups: Groups,
     root: PathBuf,
     /// The folder with the configuration of the default bridge, if the agent has one.
     default_dir: Option<PathBuf>,
@@ -119,10 +118,10 @@ impl Cni {
     pub(super) fn new(options: &IsolatorOptions) -> Self {
         let networks = &options.networks;
         let has_bridge = options.isolation.serves_images || networks.config_dir.is_some();
-        let groups = Groups::new(&options.work_dir, networks.plugin_timeout, has_bridge);
+        let root = options.work_dir.join(ROOT);
         Self(Arc::new(Shared {
-            groups: Arc::new(groups),
-            root: options.work_dir.join(ROOT),
+            groups: Groups::new(&options.work_dir, &root, networks, has_bridge),
+            root,
             default_dir: options
                 .isolation
                 .serves_images
@@ -153,29 +152,20 @@ impl Cni {
             .partition(|it| it.name() == group_network::NETWORK);
         let networks = self.0.find(&named)?;
         let (groups, folder) = (&self.0.groups, self.0.folder(id));
-        let member = groups
-            .admit(new.config, &requests, hostname, &folder)
-            .await?;
-        let results = self.attach(id, networks, member.clone()).await?;
-        if let Some(member) = &member {
-            let gateway = results.first().and_then(|it| it.gateway);
-            groups.admit_machine(member, gateway).await?;
-        }
+        let joiner = groups.admit(new.config, &requests, hostname).await?;
+        let results = self.attach(id, networks, joiner.clone()).await?;
 
-        let in_group = Addressing {
-            addresses: member.iter().map(|it| it.address.into()).collect(),
-            ..Addressing::default()
-        };
+        let in_groups: Vec<_> = joiner.iter().flat_map(Joiner::addressings).collect();
         let joined: Vec<_> = named.iter().zip(&results).collect();
         let all = joined
             .iter()
             .copied()
-            .chain(of_group.iter().zip([&in_group]));
+            .chain(of_group.iter().zip(&in_groups));
         let statuses = all.map(|(request, it)| status(request, it));
         let statuses = statuses.collect::<Result<Vec<_>, _>>()?;
         new.container.store_state(NAME, &statuses)?;
-        let addresses = [&in_group]
-            .into_iter()
+        let addresses = in_groups
+            .iter()
             .chain(&results)
             .flat_map(|it| &it.addresses);
         let addresses: Vec<_> = addresses.copied().collect();
@@ -187,7 +177,9 @@ impl Cni {
         let address = addresses.into_iter().min_by_key(IpAddr::is_ipv6);
         let dns = joined.iter().map(|(it, result)| self.0.dns(it, result));
         files::write(&folder, hostname, address, &dns.collect::<Vec<_>>())?;
-        member.iter().try_for_each(|it| groups.give_names(it))?;
+        if let Some(joiner) = &joiner {
+            groups.give_names(joiner).await?;
+        }
         // The agent's address doesn't exist in the container.
         let mut environment = vec![("LIBPROCESS_IP".to_owned(), "0.0.0.0".to_owned())];
         environment.extend(address.map(|it| ("MESOS_CONTAINER_IP".to_owned(), it.to_string())));
@@ -206,7 +198,7 @@ impl Cni {
         &self,
         id: &ContainerId,
         networks: Vec<Network>,
-        member: Option<Member>,
+        joiner: Option<Joiner>,
     ) -> Result<Vec<Addressing>, IsolatorError> {
         let (shared, id) = (Arc::clone(&self.0), id.clone());
         let folder = shared.folder(&id);
@@ -230,8 +222,13 @@ impl Cni {
             let mut attachments = Attachments::new(id, folder, &shared.options.plugin_dirs);
             // At the same time, so that the group adds little to the start.
             let adding = attachments.add(&shared.plugins, networks);
-            let (added, joined) = join(adding, shared.groups.join(member.as_ref())).await;
-            joined.and(added)
+            let Some(joiner) = joiner else {
+                return adding.await;
+            };
+            let (added, linked) = join(adding, shared.groups.link(&joiner)).await;
+            let results = linked.and(added)?;
+            shared.groups.connect(&joiner, results.first()).await?;
+            Ok(results)
         });
         let stopping = || invalid("the agent is stopping");
         attaching.await.ok_or_else(stopping)?
@@ -265,10 +262,9 @@ impl Cni {
 }
 
 impl Isolator for Cni {
-    /// Reads the stored lists of groups. Only warns of faulty networks, because a network's own daemon often writes
-    /// its configuration after the agent has started.
+    /// Only warns of faulty networks, because a network's own daemon often writes its configuration after the agent
+    /// has started.
     fn check_settings(&self) -> Result<(), IsolatorError> {
-        self.0.groups.restore(&self.0.root)?;
         if let Some(folder) = &self.0.options.config_dir {
             config::log_all(folder, &self.0.options.plugin_dirs);
         }
@@ -297,14 +293,17 @@ impl Isolator for Cni {
         }
     }
 
-    fn update_networks(&self, update: Update) -> Answer<Option<Report>> {
-        let groups = Arc::clone(&self.0.groups);
-        blocking::spawn(async move { groups.update(update).await })
+    fn routers(&self) -> Option<Arc<dyn agent_network::Routers>> {
+        Some(self.0.groups.routers())
+    }
+
+    fn use_networks(&self, actor: agent_network::Handle) {
+        self.0.groups.use_actor(actor);
     }
 
     fn network_load(&self) -> Option<NetworkLoad> {
         Some(NetworkLoad {
-            groups: self.0.groups.load(),
+            lacks_forwarding: self.0.lacks_forwarding(),
             plugins_active: self.0.plugins.active(),
             containers_stuck: self.0.retrying(),
             rules_restored: self.0.restorations.succeeded(),
@@ -324,7 +323,6 @@ impl Isolator for Cni {
     fn cleanup_orphans<'a>(&'a self, running: &'a BTreeSet<ContainerId>) -> IsolatorFuture<'a> {
         firewall::watch(&self.0);
         Box::pin(async {
-            self.0.groups.keep_repairing();
             let entries = match fs::read_dir(&self.0.root) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
                 entries => entries.map_err(failed("read", &self.0.root))?,
@@ -346,6 +344,14 @@ impl Shared {
     fn retrying(&self) -> usize {
         let is_retrying = |phase: &&Phase| matches!(phase, Phase::Retrying);
         self.phases().values().filter(is_retrying).count()
+    }
+
+    /// Returns whether containers have networks on a machine that forwards nothing. The plugin `bridge` switches
+    /// forwarding on, but `sysctl --system` may switch it off again.
+    fn lacks_forwarding(&self) -> bool {
+        let setting = fs::read_to_string("/proc/sys/net/ipv4/ip_forward");
+        let has_containers = || self.root.read_dir().is_ok_and(|mut it| it.next().is_some());
+        setting.is_ok_and(|it| it.trim() == "0") && has_containers()
     }
 
     fn folder(&self, id: &ContainerId) -> PathBuf {

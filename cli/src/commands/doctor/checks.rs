@@ -301,6 +301,13 @@ fn agents(facts: &Facts) -> Vec<Finding> {
         &facts.out_of_service,
         "They get no tasks until `mesos reactivate HOST`.",
     );
+    check.report(
+        Level::Fail,
+        "IP forwarding is off, so containers reach no other machine, and their ports don't answer",
+        &daemons_at(facts, 1.0, |it| it.forwarding_off),
+        "Run `sysctl -w net.ipv4.ip_forward=1` there, and remove the line in /etc/sysctl.conf or /etc/sysctl.d that \
+         switches it off.",
+    );
     if facts.agents == 0 && facts.missing.is_empty() {
         let advice = "Start mesos-agent with --master. Its log says why it can't register.";
         check.add(Level::Fail, "There is no agent, so no task can run", advice);

@@ -68,6 +68,8 @@ pub(super) struct Metrics {
     pub(super) sandbox_max_age: Option<f64>,
     #[serde(rename = "slave/disk_pressure")]
     pub(super) disk_pressure: Option<f64>,
+    #[serde(rename = "containerizer/mesos/cni/forwarding_off")]
+    pub(super) forwarding_off: Option<f64>,
     #[serde(rename = "scheduler/state_unusable")]
     pub(super) state_unusable: Option<f64>,
     #[serde(rename = "master/frameworks_connected")]

@@ -9,11 +9,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
+use futures_util::future::join3;
 use runtime_core::units::DurationText;
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
-use tokio::io::AsyncWriteExt as _;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::unix::pipe;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
@@ -218,44 +219,75 @@ impl Plugins {
     pub(super) async fn run(
         &self,
         name: &str,
-        command: Command,
+        mut command: Command,
         input: &str,
         folder: &Path,
     ) -> Result<String, PluginError> {
         let _permit = self.permits.acquire().await;
-        let (name, time) = (name.to_owned(), self.timeout);
-        let status = match self.execute(command, input, folder).await {
-            Ok(Some(status)) => status,
-            Ok(None) => return Err(PluginError::TimedOut { name, time }),
-            Err(reason) => return Err(PluginError::Start { name, reason }),
+        let running = async {
+            // Files, since a pipe would stay open in a daemon that the plugin starts, and break if the agent dies.
+            let [stdout, stderr] = output_files(folder).map(File::create);
+            command.stdout(stdout?).stderr(stderr?);
+            let status = self.execute(command, input, Some(folder)).await?;
+            Ok((status, output_files(folder).map(|path| read_output(&path))))
         };
-        let [stdout, stderr] = output_files(folder).map(|path| read_output(&path));
-        if status.success() {
-            return Ok(stdout);
-        }
-        Err(PluginError::Failed {
-            name,
-            status,
-            message: error_message(&stdout, &stderr),
-        })
+        self.judge(name, running.await)
     }
 
-    /// Returns the exit status of a program, or `None` if its time is up.
+    /// Runs a program that starts no daemon, and returns its output. It gets no file: Ubuntu's profile for `wg`
+    /// refuses even those that it inherits.
+    pub(super) async fn run_piped(
+        &self,
+        name: &str,
+        mut command: Command,
+        input: &str,
+    ) -> Result<String, PluginError> {
+        let _permit = self.permits.acquire().await;
+        let running = async {
+            let ((stdout, to_stdout), (stderr, to_stderr)) = (io::pipe()?, io::pipe()?);
+            command.stdout(to_stdout).stderr(to_stderr);
+            let executing = self.execute(command, input, None);
+            let (status, stdout, stderr) =
+                join3(executing, read_pipe(stdout), read_pipe(stderr)).await;
+            Ok((status?, [stdout?, stderr?]))
+        };
+        self.judge(name, running.await)
+    }
+
+    /// Returns the standard output of a program that has succeeded.
+    fn judge(
+        &self,
+        name: &str,
+        ended: io::Result<(Option<ExitStatus>, [String; 2])>,
+    ) -> Result<String, PluginError> {
+        let (name, time) = (name.to_owned(), self.timeout);
+        match ended {
+            Ok((Some(status), [stdout, _])) if status.success() => Ok(stdout),
+            Ok((Some(status), [stdout, stderr])) => Err(PluginError::Failed {
+                name,
+                status,
+                message: error_message(&stdout, &stderr),
+            }),
+            Ok((None, _)) => Err(PluginError::TimedOut { name, time }),
+            Err(reason) => Err(PluginError::Start { name, reason }),
+        }
+    }
+
+    /// Returns the exit status of a program, or `None` if its time is up. Notes the process in a container's `folder`.
     async fn execute(
         &self,
         mut command: Command,
         input: &str,
-        folder: &Path,
+        folder: Option<&Path>,
     ) -> io::Result<Option<ExitStatus>> {
-        // Files, since a pipe would stay open in a daemon that the plugin starts, and break if the agent dies.
-        let [stdout, stderr] = output_files(folder).map(File::create);
-        command.stdout(stdout?).stderr(stderr?);
         let mut child = command.stdin(Stdio::piped()).process_group(0).spawn()?;
         let (stdin, process) = (child.stdin.take(), Process::adopt(Pid::from_child(&child))?);
         let running = async {
             // A plugin does nothing before it has read its input. So the next agent finds every one that acts.
             // A full disk must not keep an address from being given back, though.
-            if let Ok(note) = serde_json::to_vec(&(boot_id().ok(), process.id())) {
+            if let Some(folder) = folder
+                && let Ok(note) = serde_json::to_vec(&(boot_id().ok(), process.id()))
+            {
                 let _ = fs::write(folder.join(PROCESS_FILE), note);
             }
             if let Some(stdin) = stdin {
@@ -297,6 +329,12 @@ async fn kill(process: &Process) {
 
 pub(super) fn output_files(folder: &Path) -> [PathBuf; 2] {
     ["plugin.stdout", "plugin.stderr"].map(|name| folder.join(name))
+}
+
+async fn read_pipe(pipe: io::PipeReader) -> io::Result<String> {
+    let (pipe, mut bytes) = (pipe::Receiver::from_owned_fd(pipe.into())?, Vec::new());
+    pipe.take(MAX_OUTPUT_BYTES).read_to_end(&mut bytes).await?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 fn read_output(path: &Path) -> String {

@@ -14,6 +14,8 @@ pub(super) struct Addressing {
     pub(super) addresses: Vec<IpAddr>,
     /// The gateway of the first address. On a bridge, that is the machine's own address.
     pub(super) gateway: Option<IpAddr>,
+    /// Whether the network is the default route for IPv4.
+    pub(super) is_way_out: bool,
     pub(super) dns: NetworkDns,
 }
 
@@ -32,6 +34,14 @@ struct Address {
     #[serde(alias = "ip")]
     address: String,
     gateway: Option<String>,
+}
+
+fn is_way_out(result: &Value) -> bool {
+    let routes = result
+        .get("routes")
+        .or_else(|| result.pointer("/ip4/routes"));
+    let mut routes = routes.and_then(Value::as_array).into_iter().flatten();
+    routes.any(|it| it.get("dst").is_some_and(|it| it == "0.0.0.0/0"))
 }
 
 impl Addressing {
@@ -60,6 +70,7 @@ impl Addressing {
         let dns = dns.map_err(|error| format!("'dns' in a plugin's result is invalid: {error}"))?;
         let gateway = gateways.first().copied().flatten();
         Ok(Self {
+            is_way_out: is_way_out(result),
             addresses,
             gateway,
             dns,

@@ -5,13 +5,13 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use agent_network::NetworkId;
 use group_network::{Obstacle, PublicKey, Subnet};
 use rustix::process::geteuid;
 use tokio::sync::OnceCell;
 
 use super::super::plugin::Plugins;
 use super::super::{failed, invalid};
-use super::lists::NetworkId;
 use super::tools::{Tools, is_installed, lock, replace, short_hash, text_of};
 use crate::isolator::IsolatorError;
 
@@ -121,16 +121,16 @@ impl Machine {
         let folder = self.folder.join("key");
         let _lock = lock(&folder).await?;
         let key_file = folder.join("private");
-        if !key_file.exists() {
-            replace(
-                &key_file,
-                &self.tools.run(&folder, &["wg", "genkey"], "").await?,
-            )?;
+        // A private key has the form of a public one.
+        let is_key = |text: &str| text.trim().parse::<PublicKey>().is_ok();
+        if !is_key(&text_of(&key_file)) {
+            let key = self.tools.run(&["wg", "genkey"], "").await?;
+            if !is_key(&key) {
+                return Err(invalid("`wg genkey` has printed no key; try it as root"));
+            }
+            replace(&key_file, &key)?;
         }
-        let public_key = self
-            .tools
-            .run(&folder, &["wg", "pubkey"], &text_of(&key_file))
-            .await?;
+        let public_key = (self.tools.run(&["wg", "pubkey"], &text_of(&key_file))).await?;
         // This also loads the kernel's module. The link ends with its namespace.
         let probe = [
             "unshare",
@@ -148,7 +148,7 @@ impl Machine {
                 .parse()
                 .map_err(|it| invalid(format!("{it}")))?,
             key_file,
-            is_in_kernel: self.tools.run(&folder, &probe, "").await.is_ok(),
+            is_in_kernel: self.tools.run(&probe, "").await.is_ok(),
         })
     }
 }

@@ -1,103 +1,109 @@
-//! A container's own part of its group's network: its link, its rules and its files in `/etc`.
+//! A container's own part of its networks: its interfaces, its rules and its files in `/etc`.
 
-use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::net::{IpAddr, Ipv4Addr};
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
-use group_network::{List, Subnet};
-use model::ids::ContainerId;
+use agent_network::Member;
+use group_network::Subnet;
 use serde::{Deserialize, Serialize};
 
-use super::super::failed;
-use super::lists::NetworkId;
-use super::rules::{self, INTERFACE, Port};
-use super::store;
+use super::super::result::Addressing;
+use super::super::{failed, invalid, namespace};
+use super::interfaces::{self, BRIDGE, Bridge, OpenPorts};
 use super::tools::{Tools, set_ipv4, text_of};
+use super::{rules, store};
 use crate::isolator::IsolatorError;
 
-/// Folder in a container's folder. CNI plugins run at the same time, and have their temporary files outside of it.
-const FOLDER: &str = "group";
-const FILE: &str = "member.json";
+/// The file with the [`Note`], in a container's folder.
+const FILE: &str = "group/member.json";
 
 /// Maximum size of `/etc/hosts` that is read. The container can write to it.
 const MAX_HOSTS_BYTES: u64 = 1 << 20;
 
-/// A container in a group's network.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(in super::super) struct Member {
-    pub(super) container: ContainerId,
-    pub(super) network: NetworkId,
-    pub(in super::super) address: Ipv4Addr,
-    pub(super) hostname: String,
-    /// The ports that can be reached from outside the group. Only known while it joins.
-    #[serde(skip)]
-    pub(super) published: BTreeSet<Port>,
-    /// The ports that only its own machine can reach. Only known while it joins.
-    #[serde(skip)]
-    pub(super) machine_ports: BTreeSet<Port>,
-    /// The container's folder.
-    #[serde(skip)]
+/// Linux takes an interface's value or that of `all`, whichever is greater. A new namespace has those of the machine.
+const SETTINGS: [(&str, u8); 5] = [
+    ("conf/all/arp_ignore", 0),
+    ("conf/all/arp_announce", 0),
+    ("conf/group0/arp_ignore", 0),
+    ("conf/group0/arp_announce", 0),
+    ("conf/group0/route_localnet", 1),
+];
+
+/// The bridge's address is on no interface, and ARP must still use it.
+const BRIDGE_SETTINGS: [(&str, u8); 2] =
+    [("conf/eth0/arp_ignore", 0), ("conf/eth0/arp_announce", 0)];
+
+/// A container that its lists have admitted.
+#[derive(Debug, Clone)]
+pub(in super::super) struct Joiner {
+    pub(super) member: Member,
+    /// The subnet of its own network.
+    pub(super) subnet: Subnet,
+    pub(super) ports: OpenPorts,
     pub(super) folder: PathBuf,
 }
 
-impl Member {
-    /// Reads the note in a container's folder.
-    pub(super) fn read(folder: &Path) -> Result<Option<Self>, IsolatorError> {
-        let member: Option<Self> = store::read(&folder.join(FOLDER).join(FILE))?;
-        let folder = folder.to_owned();
-        Ok(member.map(|it| Self { folder, ..it }))
+/// The note by which any agent takes a container out of its networks.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Note {
+    #[serde(flatten)]
+    pub(super) member: Member,
+    /// Its address on the bridge, if that was taken off the interface.
+    #[serde(default)]
+    hidden: Option<Ipv4Addr>,
+}
+
+impl Joiner {
+    /// Iterates over its addresses as it sees them, for each of its networks.
+    pub(in super::super) fn addressings(&self) -> impl Iterator<Item = Addressing> {
+        let further = self.member.further.iter().map(|it| it.seen_address());
+        [self.member.address]
+            .into_iter()
+            .chain(further)
+            .map(|it| Addressing {
+                addresses: vec![it.into()],
+                ..Addressing::default()
+            })
     }
 
-    /// Writes the note by which any agent takes the container out of the network.
-    pub(super) fn store(&self) -> Result<(), IsolatorError> {
-        let folder = self.folder.join(FOLDER);
-        fs::create_dir_all(&folder).map_err(failed("create", &folder))?;
-        store::write(&folder.join(FILE), self)
+    pub(super) fn write_note(&self, hidden: Option<Ipv4Addr>) -> Result<(), IsolatorError> {
+        let (path, member) = (self.folder.join(FILE), self.member.clone());
+        (path.parent().map_or(Ok(()), fs::create_dir_all)).map_err(failed("create", &path))?;
+        store::write(&path, &Note { member, hidden })
     }
 
-    /// Closes the container to the outside, and sets up its end of the link to the router.
-    pub(super) async fn connect(&self, tools: &Tools, subnet: Subnet) -> Result<(), IsolatorError> {
-        let own = |name| format!("conf/{INTERFACE}/{name}");
-        let settings = [
-            (&*own("route_localnet"), 1),
-            (&*own("arp_ignore"), 0),
-            ("conf/all/arp_ignore", 0),
-        ];
-        set_ipv4(&self.folder, &settings)?;
-        let files = self.folder.join(FOLDER);
-        for (words, input) in [
-            (
-                ["nft", "-f", "-"],
-                rules::container_rules(subnet, &self.published),
-            ),
-            (
-                ["ip", "-batch", "-"],
-                rules::container_commands(subnet, self.address),
-            ),
-        ] {
-            tools.run_in(&self.folder, &files, &words, &input).await?;
-        }
-        Ok(())
-    }
-
-    /// Lets the machine reach the ports that are meant for it. `gateway` is its address on the container's bridge.
-    pub(super) async fn admit_machine(
+    /// Closes the container to the outside, and sets up its interfaces. `first` is the result of its first CNI network.
+    pub(super) async fn connect(
         &self,
         tools: &Tools,
-        gateway: Option<IpAddr>,
+        first: Option<&Addressing>,
     ) -> Result<(), IsolatorError> {
-        if self.machine_ports.is_empty() {
-            return Ok(());
+        let gateway = first.and_then(|it| it.gateway);
+        if gateway.is_none() && !self.ports.to_machine.is_empty() {
+            return Err(invalid(
+                "a loopback port needs a bridge whose gateway is this machine",
+            ));
         }
-        let missing = "a loopback port needs a bridge whose gateway is this machine";
-        let gateway = gateway.ok_or_else(|| IsolatorError::Invalid(missing.to_owned()))?;
-        let rules = rules::machine_rules(gateway, &self.machine_ports);
-        let (files, words) = (self.folder.join(FOLDER), ["nft", "-f", "-"]);
-        tools.run_in(&self.folder, &files, &words, &rules).await?;
-        Ok(())
+        let bridge = first.and_then(bridge_of);
+        set_ipv4(&self.folder, &SETTINGS)?;
+        if let Some(bridge) = bridge {
+            self.write_note(Some(bridge.address))?;
+            set_ipv4(&self.folder, &BRIDGE_SETTINGS)?;
+        }
+        let rules = interfaces::filter_rules(&self.member, self.subnet, &self.ports, gateway)
+            + &interfaces::translation_rules(&self.member, bridge);
+        tools
+            .run_in(&self.folder, &["nft", "-f", "-"], &rules)
+            .await?;
+        let commands = interfaces::commands(&self.member, self.subnet, bridge);
+        let words = ["ip", "-4", "-batch", "-"];
+        tools
+            .run_in(&self.folder, &words, &commands)
+            .await
+            .map(drop)
     }
 
     /// Points the container's `resolv.conf` to the group's resolver. Returns the lines of its former servers.
@@ -107,29 +113,62 @@ impl Member {
         fs::write(&path, own).map_err(failed("write", &path))?;
         Ok(servers)
     }
+}
 
-    /// Updates the container's `/etc/hosts`, if that exists yet. It is mounted, so it must stay the same file.
-    pub(super) fn write_hosts(&self, list: &List) -> Result<(), IsolatorError> {
-        let path = self.folder.join("hosts");
-        let write = || {
-            // The container's root owns the file. With a lease on it, it could block this call and all other groups.
-            let file = File::options()
-                .read(true)
-                .write(true)
-                .custom_flags(libc::O_NONBLOCK)
-                .open(&path)?;
-            let mut former = Vec::new();
-            (&file).take(MAX_HOSTS_BYTES).read_to_end(&mut former)?;
-            let text = rules::hosts(&String::from_utf8_lossy(&former), &self.hostname, list);
-            if text.as_bytes() != former {
-                file.write_all_at(text.as_bytes(), 0)?;
-                file.set_len(text.len() as u64)?;
-            }
-            io::Result::Ok(())
-        };
-        match write() {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            written => written.map_err(failed("write", &path)),
+/// Returns a network as a bridge, if it is the way out and has one address of IPv4.
+fn bridge_of(result: &Addressing) -> Option<Bridge> {
+    let addresses: Vec<_> = result.addresses.iter().filter(|it| it.is_ipv4()).collect();
+    match (&addresses[..], result.gateway?) {
+        ([IpAddr::V4(address)], IpAddr::V4(gateway)) if result.is_way_out => Some(Bridge {
+            address: *address,
+            gateway,
+        }),
+        _ => None,
+    }
+}
+
+impl Note {
+    pub(super) fn read(folder: &Path) -> Result<Option<Self>, IsolatorError> {
+        store::read(&folder.join(FILE))
+    }
+
+    /// Gives the bridge's interface its address back. The plugin reads it there, to find the rules that it must remove.
+    pub(super) async fn restore_bridge(&self, tools: &Tools, folder: &Path) {
+        if let Some(address) = self.hidden.filter(|_| namespace::exists(folder)) {
+            let commands =
+                format!("address flush dev {BRIDGE}\naddress add {address}/32 dev {BRIDGE}\n");
+            // An earlier attempt to leave may have removed the interface.
+            let _ = tools
+                .run_in(folder, &["ip", "-4", "-batch", "-"], &commands)
+                .await;
         }
+    }
+}
+
+/// Updates a container's `/etc/hosts`, if that exists yet. It is mounted, so it must stay the same file.
+pub(super) fn write_hosts(
+    folder: &Path,
+    names: &[(Ipv4Addr, String)],
+) -> Result<(), IsolatorError> {
+    let path = folder.join("hosts");
+    let write = || {
+        // The container's root owns the file. With a lease on it, it could block this call and all other groups.
+        let file = File::options()
+            .read(true)
+            .write(true)
+            .custom_flags(libc::O_NONBLOCK)
+            .open(&path)?;
+        let mut former = Vec::new();
+        (&file).take(MAX_HOSTS_BYTES).read_to_end(&mut former)?;
+        let text = rules::hosts(&String::from_utf8_lossy(&former), names);
+        if text.as_bytes() != former {
+            file.write_all_at(text.as_bytes(), 0)?;
+            file.set_len(text.len() as u64)?;
+        }
+        io::Result::Ok(())
+    };
+    match write() {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        written => written.map_err(failed("write", &path)),
     }
 }

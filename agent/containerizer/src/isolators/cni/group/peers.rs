@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
+use agent_network::NetworkId;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use group_network::{List, Machine};
 use sha2::{Digest as _, Sha256};
 
-use super::lists::NetworkId;
 use super::rules::joined;
 
 /// Interval of packets on an idle tunnel. They cause the handshakes by which it is judged.
@@ -72,7 +72,7 @@ pub(super) fn unanswered(peers: &Peers<'_>, handshakes: &str, now: Duration) -> 
 
 #[cfg(test)]
 mod tests {
-    use super::super::lists::tests::{id, list};
+    use super::super::fixtures::{id, list};
     use super::*;
 
     const LOCAL: Ipv4Addr = Ipv4Addr::new(10, 232, 1, 1);

@@ -7,29 +7,28 @@
 //! | `ns` | the namespace |
 //! | `subnet` | written when the namespace is set up |
 //! | `rules`, `tunnel` | the input of `nft` and `wg` that is in effect |
-//! | `names`, `clients/ADDRESS` | the services, and each container on this machine. The resolver reads them |
-//! | `resolver.pid`, `wireguard.pid` | the processes of the helper programs |
+//! | `names`, `tasks` | the services and their instances, for the resolver |
+//! | `clients/ADDRESS`, `clients/ADDRESS.names` | each container on this machine, and the names that only it has |
+//! | `resolver.pid`, `resolver.version`, `wireguard.pid` | the processes of the helper programs |
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::io::{self, ErrorKind};
-use std::net::{Ipv4Addr, TcpListener, UdpSocket};
-use std::os::fd::{AsRawFd as _, OwnedFd};
-use std::os::unix::process::CommandExt as _;
+use std::io;
+use std::net::Ipv4Addr;
+use std::os::fd::AsRawFd as _;
 use std::path::{Path, PathBuf};
 
+use agent_network::{Member, NetworkId};
 use group_network::{List, Subnet};
 
 use super::super::{conntrack, failed, invalid, namespace};
-use super::lists::NetworkId;
 use super::machine::Machine;
-use super::member::Member;
-use super::tools::{Helper, command, create_public, lock, replace, set_ipv4, short_hash, text_of};
-use super::{rules, tunnel};
+use super::tools::{create_public, lock, replace, set_ipv4, short_hash, text_of};
+use super::{resolver, rules, tunnel};
 use crate::isolator::IsolatorError;
 
 const CLIENTS: &str = "clients";
-const DNS_PORT: u16 = 53;
+const NAMES: &str = "names";
 
 /// The router has one address for all its links, and its resolver has one of loopback.
 const SETTINGS: [(&str, u8); 7] = [
@@ -69,18 +68,11 @@ impl<'a> Router<'a> {
 
     /// Runs a program in the router's namespace, and returns its output.
     pub(super) async fn run(&self, words: &[&str], input: &str) -> Result<String, IsolatorError> {
-        self.machine
-            .tools
-            .run_in(&self.folder, &self.folder, words, input)
-            .await
+        self.machine.tools.run_in(&self.folder, words, input).await
     }
 
     fn exists(&self) -> bool {
         namespace::exists(&self.folder) && self.folder.join("subnet").exists()
-    }
-
-    fn resolver(&self) -> Helper {
-        Helper(self.folder.join("resolver.pid"))
     }
 
     /// Returns the addresses of the containers on this machine.
@@ -97,20 +89,35 @@ impl<'a> Router<'a> {
             .collect()
     }
 
-    /// Links a container to the router, which is created for the first one. The link ends with either namespace.
-    pub(super) async fn add(&self, member: &Member, list: &List) -> Result<(), IsolatorError> {
+    /// Links the container with the folder `owner` to the router, which is created for the first one. The link ends with
+    /// either namespace.
+    pub(super) async fn add(
+        &self,
+        member: &Member,
+        owner: &Path,
+        list: &List,
+    ) -> Result<(), IsolatorError> {
+        let (position, address) = self.link_of(member)?;
         if !self.exists() {
             self.create(list.subnet).await?;
         }
-        write_client(&self.folder, member, "")?;
+        write_client(&self.folder, member, address, "")?;
         self.apply(list).await?;
         // The path of `--work_dir` may have characters that `ip` reads as syntax.
-        let path = namespace::path(&member.folder);
+        let path = namespace::path(owner);
         let namespace = File::open(&path).map_err(failed("open", &path))?;
         let path = format!("/proc/{}/fd/{}", std::process::id(), namespace.as_raw_fd());
         let link = format!("mc{}", short_hash(member.container.as_str()));
-        let commands = rules::link_commands(&link, member.address, path.as_ref());
+        let commands = rules::link_commands(&link, position, address, path.as_ref());
         self.run(&["ip", "-batch", "-"], &commands).await.map(drop)
+    }
+
+    /// Returns the position of this network among a member's, and the member's address in it.
+    fn link_of(&self, member: &Member) -> Result<(usize, Ipv4Addr), IsolatorError> {
+        let mut links = member.links().enumerate();
+        let found = links
+            .find_map(|(position, (id, address))| (id == self.id).then_some((position, address)));
+        found.ok_or_else(|| invalid("the container is no member of this network"))
     }
 
     async fn create(&self, subnet: Subnet) -> Result<(), IsolatorError> {
@@ -150,15 +157,13 @@ impl<'a> Router<'a> {
             self.forget_stale_flows(list)?;
             replace(&path, &rules)?;
         }
-        let (path, names) = (self.folder.join("names"), rules::names(list));
-        if text_of(&path) != names {
-            replace(&path, &names)?;
+        for (file, text) in [("names", rules::names(list)), ("tasks", rules::tasks(list))] {
+            let path = self.folder.join(file);
+            if text_of(&path) != text {
+                replace(&path, &text)?;
+            }
         }
-        if self.resolver().runs() {
-            Ok(())
-        } else {
-            self.start_resolver(list.subnet)
-        }
+        resolver::keep_running(self, list.subnet).await
     }
 
     /// Removes the flows of UDP that lead from a service's address to a container that is no longer its instance.
@@ -173,34 +178,14 @@ impl<'a> Router<'a> {
         forgotten.map_err(system("drop the flows of UDP to former instances"))
     }
 
-    /// Starts the resolver with sockets in the router. It stays in the machine's namespace, to reach the name servers.
-    fn start_resolver(&self, subnet: Subnet) -> Result<(), IsolatorError> {
-        let address = (rules::RESOLVER, DNS_PORT);
-        let bind = || Ok((UdpSocket::bind(address)?, TcpListener::bind(address)?));
-        let (udp, tcp) = match namespace::enter(&self.folder, bind) {
-            // An agent has died before it could note the process.
-            Err(error) if error.kind() == ErrorKind::AddrInUse => return Ok(()),
-            sockets => sockets.map_err(system("open the sockets of the group's resolver"))?,
-        };
-        let own = std::env::current_exe().map_err(system("find the agent's program"))?;
-        let mut resolver = command(own.with_file_name("mesos"));
-        resolver
-            .arg0("mesos-resolver")
-            .arg(subnet.to_string())
-            .current_dir(&self.folder);
-        self.resolver().start(
-            resolver
-                .stdin(OwnedFd::from(udp))
-                .stdout(OwnedFd::from(tcp)),
-        )
-    }
-
     /// Forgets a container, unless a later one has taken its address.
     pub(super) fn remove_client(&self, member: &Member) -> Result<(), IsolatorError> {
-        let path = client_file(&self.folder, member);
+        let path = client_file(&self.folder, self.link_of(member)?.1);
         if text_of(&path).lines().next() != Some(&client_heading(member)) {
             return Ok(());
         }
+        // Only a member of its own network has this file.
+        let _ = fs::remove_file(path.with_added_extension(NAMES));
         fs::remove_file(&path).map_err(failed("remove", &path))
     }
 
@@ -215,7 +200,7 @@ impl<'a> Router<'a> {
     /// Removes all but the folder, which is the lock.
     async fn clear(&self) -> Result<(), IsolatorError> {
         tunnel::remove(self).await?;
-        self.resolver().stop().await;
+        resolver::stop(self).await;
         namespace::remove(&self.folder)?;
         let remove = |entry: io::Result<fs::DirEntry>| {
             let path = entry?.path();
@@ -237,6 +222,7 @@ impl<'a> Router<'a> {
 pub(super) fn write_client(
     folder: &Path,
     member: &Member,
+    address: Ipv4Addr,
     servers: &str,
 ) -> Result<(), IsolatorError> {
     let text = format!(
@@ -244,18 +230,35 @@ pub(super) fn write_client(
         client_heading(member),
         member.hostname
     );
-    replace(&client_file(folder, member), &text)
+    replace(&client_file(folder, address), &text)
 }
 
-fn client_file(folder: &Path, member: &Member) -> PathBuf {
-    folder.join(CLIENTS).join(member.address.to_string())
+/// Writes the answers that the resolver in a member's own router has for that member alone.
+pub(super) fn write_answers(
+    folder: &Path,
+    member: &Member,
+    answers: &[(Ipv4Addr, String)],
+) -> Result<(), IsolatorError> {
+    let path = client_file(folder, member.address).with_added_extension(NAMES);
+    let text: String = answers
+        .iter()
+        .map(|(address, name)| format!("{address} {name}\n"))
+        .collect();
+    if text_of(&path) == text {
+        return Ok(());
+    }
+    replace(&path, &text)
+}
+
+fn client_file(folder: &Path, address: Ipv4Addr) -> PathBuf {
+    folder.join(CLIENTS).join(address.to_string())
 }
 
 fn client_heading(member: &Member) -> String {
     format!("container {}", member.container)
 }
 
-fn system(action: &str) -> impl FnOnce(io::Error) -> IsolatorError {
+pub(super) fn system(action: &str) -> impl FnOnce(io::Error) -> IsolatorError {
     let action = action.to_owned();
     |reason| IsolatorError::System { action, reason }
 }

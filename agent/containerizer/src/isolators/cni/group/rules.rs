@@ -4,14 +4,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::Ipv4Addr;
 use std::path::Path;
 
 use group_network::{List, Subnet};
-use messages::v1::NetworkInfo;
-
-/// The container's interface in its group's network.
-pub(super) const INTERFACE: &str = "group0";
 
 /// The address of Docker's resolver, which the settings of many images name.
 pub(super) const RESOLVER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 11);
@@ -23,96 +19,28 @@ pub(super) const MTU: u16 = 1360;
 const HOSTS_MARK: &str = " # group";
 
 /// Answers a packet as a closed port does.
-const REFUSE: &str = "meta l4proto tcp reject with tcp reset; reject";
+pub(super) const REFUSE: &str = "meta l4proto tcp reject with tcp reset; reject";
 
-/// A protocol, and a port of a container.
-pub(super) type Port = (&'static str, u16);
-
-/// Returns the container's ports to which its agent's ports lead.
-pub(super) fn published_ports(requests: &[NetworkInfo]) -> Result<BTreeSet<Port>, String> {
-    let mappings = requests.iter().flat_map(|it| &it.port_mappings);
-    let ports = mappings.map(|mapping| {
-        let given = mapping.protocol.as_deref().filter(|it| !it.is_empty());
-        let (given, port) = (given.unwrap_or("tcp"), mapping.container_port);
-        let protocol = ["tcp", "udp", "sctp"]
-            .into_iter()
-            .find(|it| it.eq_ignore_ascii_case(given));
-        let found = protocol.zip(u16::try_from(port).ok());
-        found.ok_or_else(|| format!("{port}/{given:?} is no port of tcp, udp or sctp"))
-    });
-    ports.collect()
-}
-
-/// Returns the container's ports that only its own machine may reach.
-pub(super) fn machine_ports(requests: &[NetworkInfo]) -> Result<BTreeSet<Port>, String> {
-    let ports = requests.iter().flat_map(group_network::machine_ports);
-    let parse = |(given, port): (&str, &str)| {
-        let protocol = ["tcp", "udp"].into_iter().find(|it| *it == given);
-        let found = protocol.zip(port.parse().ok());
-        found.ok_or_else(|| format!("{port:?}/{given:?} is no port of tcp or udp"))
-    };
-    ports.map(parse).collect()
-}
-
-/// Returns the additions to [`container_rules`] that admit the machine, by its address on the bridge, to these ports.
-/// Linux forwards no packet from outside that claims one of the machine's own addresses.
-pub(super) fn machine_rules(machine: IpAddr, ports: &BTreeSet<Port>) -> String {
-    let family = if machine.is_ipv4() { "ip" } else { "ip6" };
-    let rule = |(protocol, port): &Port| {
-        format!(
-            "insert rule inet mesos entering {family} saddr {machine} {protocol} dport {port} accept\n"
-        )
-    };
-    ports.iter().map(rule).collect()
-}
-
-/// Returns the rules in a container's own namespace, where no firewall of the host can remove them. From outside its
-/// group, they admit only replies and connections to published ports.
-pub(super) fn container_rules(subnet: Subnet, published: &BTreeSet<Port>) -> String {
-    let ports = published
-        .iter()
-        .map(|(protocol, port)| format!("{protocol} dport {port} accept\n"));
-    let ports: String = ports.collect();
-    format!(
-        "table inet mesos {{
-            chain arriving {{ type filter hook prerouting priority -300; iifname {INTERFACE} notrack; }}
-            chain leaving {{ type filter hook output priority -300; oifname {INTERFACE} notrack; }}
-            chain passing {{ type filter hook forward priority 0; policy drop; }}
-            chain entering {{
-                type filter hook input priority 0
-                iifname {INTERFACE} accept
-                iifname lo accept
-                ip saddr {subnet} drop
-                ct state vmap {{ established : accept, related : accept, invalid : drop }}
-                icmpv6 type {{ nd-neighbor-solicit, nd-neighbor-advert, nd-router-advert }} accept
-                {ports}
-                {REFUSE}
-            }}
-        }}\n"
-    )
-}
+/// The hardware address of both ends of a further link. They need no ARP, whose addresses nothing would translate.
+const FURTHER_MAC: &str = "02:00:00:00:00:01";
 
 /// Returns the commands for `ip` in a router that link it to the container with the namespace in the file `namespace`.
-pub(super) fn link_commands(link: &str, address: Ipv4Addr, namespace: &Path) -> String {
+/// `position` is that of the network among the container's.
+pub(super) fn link_commands(
+    link: &str,
+    position: usize,
+    address: Ipv4Addr,
+    namespace: &Path,
+) -> String {
+    let settings = if position == 0 {
+        format!("mtu {MTU}")
+    } else {
+        format!("mtu {MTU} address {FURTHER_MAC} arp off")
+    };
     format!(
-        "link add {link} mtu {MTU} up type veth peer name {INTERFACE} mtu {MTU} netns {}
+        "link add {link} {settings} up type veth peer name group{position} {settings} netns {}
          route replace {address}/32 dev {link}\n",
         namespace.display()
-    )
-}
-
-/// Returns the commands for `ip` in a container. Its resolver listens in the router, so that one address of loopback
-/// leads there.
-pub(super) fn container_commands(subnet: Subnet, address: Ipv4Addr) -> String {
-    let via = format!(
-        "via {} dev {INTERFACE} onlink src {address}",
-        subnet.router()
-    );
-    format!(
-        "address add {address}/32 dev {INTERFACE}
-         link set {INTERFACE} up
-         route add {subnet} {via}
-         route add {RESOLVER}/32 {via} table local\n"
     )
 }
 
@@ -199,12 +127,21 @@ pub(super) fn names(list: &List) -> String {
         .collect()
 }
 
-/// Replaces the group's names in a container's `/etc/hosts`. Its own host name keeps its own address.
-pub(super) fn hosts(former: &str, hostname: &str, list: &List) -> String {
+/// Returns the file from which a router's resolver lists the instances of services.
+pub(super) fn tasks(list: &List) -> String {
+    let lines = list.services.iter().flat_map(|(name, service)| {
+        let (name, instances) = (name.of_tasks(), service.instances.iter());
+        instances.map(move |it| format!("{it} {name}\n"))
+    });
+    lines.collect()
+}
+
+/// Replaces the agent's lines in a container's `/etc/hosts`.
+pub(super) fn hosts(former: &str, names: &[(Ipv4Addr, String)]) -> String {
     let kept = former.lines().filter(|it| !it.ends_with(HOSTS_MARK));
-    let services = list.services.iter();
-    let others = services.filter(|(name, _)| !name.as_str().eq_ignore_ascii_case(hostname));
-    let added = others.map(|(name, it)| format!("{} {name}{HOSTS_MARK}\n", it.address));
+    let added = names
+        .iter()
+        .map(|(address, name)| format!("{address} {name}{HOSTS_MARK}\n"));
     kept.map(|it| format!("{it}\n")).chain(added).collect()
 }
 
@@ -221,9 +158,7 @@ pub(super) fn with_resolver(former: &str) -> (String, String) {
 
 #[cfg(test)]
 mod tests {
-    use messages::v1::network_info::PortMapping;
-
-    use super::super::lists::tests::list;
+    use super::super::fixtures::list;
     use super::*;
 
     #[test]
@@ -239,36 +174,11 @@ mod tests {
     }
 
     #[test]
-    fn no_text_of_a_port_reaches_a_rule() {
-        let ports = |protocol: &str, container_port| {
-            let mapping = PortMapping {
-                host_port: 31000,
-                container_port,
-                protocol: Some(protocol.to_owned()),
-            };
-            published_ports(&[NetworkInfo {
-                port_mappings: vec![mapping],
-                ..NetworkInfo::default()
-            }])
-        };
-        assert_eq!(ports("UDP", 53), Ok([("udp", 53)].into()));
-        ports("accept; tcp", 80).unwrap_err();
-        ports("tcp", 65536 + 80).unwrap_err();
-        let of_machine = |protocol| {
-            let mut request = NetworkInfo::default();
-            group_network::open_to_machine(&mut request, protocol, 53);
-            machine_ports(&[request])
-        };
-        assert_eq!(of_machine("udp"), Ok([("udp", 53)].into()));
-        of_machine("accept; tcp").unwrap_err();
-    }
-
-    #[test]
-    fn hosts_keeps_the_lines_of_the_container_and_its_own_name() {
+    fn hosts_keeps_the_lines_of_the_container() {
         let former = "10.232.1.1 DB\n10.232.0.9 gone # group\n10.1.1.1 added";
         assert_eq!(
-            hosts(former, "DB", &list()),
-            "10.232.1.1 DB\n10.1.1.1 added\n10.232.0.2 postgres # group\n10.232.0.3 web # group\n"
+            hosts(former, &[(Ipv4Addr::new(10, 232, 0, 3), "web".to_owned())]),
+            "10.232.1.1 DB\n10.1.1.1 added\n10.232.0.3 web # group\n"
         );
     }
 

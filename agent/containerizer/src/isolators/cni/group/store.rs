@@ -6,20 +6,20 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use agent_network::NetworkId;
 use group_network::List;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::super::failed;
-use super::lists::NetworkId;
 use super::tools::{replace, short_hash};
 use crate::isolator::IsolatorError;
 
 /// Folder in `--work_dir` with a file for each list.
 const FOLDER: &str = "isolators/network/groups";
 
-/// Version of the files' format.
-const VERSION: u32 = 1;
+/// Version of the files' format. Version 2 has added a member's own names, its further networks and its bridge.
+const VERSION: u32 = 2;
 
 #[derive(Serialize, Deserialize)]
 struct Versioned<T> {
@@ -91,7 +91,7 @@ pub(super) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, Isolat
 mod tests {
     use serde_json::json;
 
-    use super::super::lists::tests::{id, list};
+    use super::super::fixtures::{id, list};
     use super::*;
 
     #[test]
@@ -105,7 +105,7 @@ mod tests {
         assert_eq!(store.read_all().unwrap(), [(shop.clone(), list())]);
         fs::write(store.path(&shop), "").unwrap();
         assert_eq!(store.read_all().unwrap(), []);
-        fs::write(store.path(&shop), r#"{"version": 2, "content": 0}"#).unwrap();
+        fs::write(store.path(&shop), r#"{"version": 3, "content": 0}"#).unwrap();
         assert!(
             store
                 .read_all()

@@ -26,17 +26,12 @@ const HASH_DIGITS: usize = 13;
 pub(super) struct Tools(pub(super) Plugins);
 
 impl Tools {
-    /// Runs a program in the agent's namespace, and returns its output. `folder` gets its temporary files.
-    pub(super) async fn run(
-        &self,
-        folder: &Path,
-        words: &[&str],
-        input: &str,
-    ) -> Result<String, IsolatorError> {
+    /// Runs a program in the agent's namespace, and returns its output.
+    pub(super) async fn run(&self, words: &[&str], input: &str) -> Result<String, IsolatorError> {
         let (name, arguments) = words.split_first().unwrap_or((&"", &[]));
         let mut command = command(name);
         command.args(arguments);
-        let output = self.0.run(name, command, input, folder).await;
+        let output = self.0.run_piped(name, command, input).await;
         output.map_err(|it| invalid(it.to_string()))
     }
 
@@ -44,7 +39,6 @@ impl Tools {
     pub(super) async fn run_in(
         &self,
         owner: &Path,
-        folder: &Path,
         words: &[&str],
         input: &str,
     ) -> Result<String, IsolatorError> {
@@ -53,7 +47,7 @@ impl Tools {
             .arg(format!("--net={}", namespace::path(owner).display()))
             .args(words);
         let name = words.first().copied().unwrap_or_default();
-        let output = self.0.run(name, command, input, folder).await;
+        let output = self.0.run_piped(name, command, input).await;
         output.map_err(|it| invalid(it.to_string()))
     }
 }

@@ -131,12 +131,7 @@ async fn create(router: &Router<'_>, identity: &Identity, port: u16) -> Result<(
         start_program(router).await?;
         &["ip", "link", "set", &link, "netns", &namespace]
     };
-    router
-        .machine
-        .tools
-        .run(&router.folder, words, "")
-        .await
-        .map(drop)
+    router.machine.tools.run(words, "").await.map(drop)
 }
 
 /// Starts `wireguard-go`, and waits until it has its link.

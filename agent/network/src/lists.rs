@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use group_network::{GroupName, GroupReport, List, MAX_GROUPS, Update};
 use model::ids::FrameworkId;
+use runtime::Instant;
 use serde::{Deserialize, Serialize};
 
 /// Time after which a list is dropped if no container uses it. A pull of an image may come between list and launch.
@@ -16,20 +17,22 @@ const HANDSHAKE_WAIT: Duration = Duration::from_secs(15);
 
 /// The identity of a network. Groups of one name in two frameworks have nothing in common.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) struct NetworkId {
-    pub(super) framework: FrameworkId,
-    pub(super) group: GroupName,
+pub struct NetworkId {
+    /// The framework that sends its list.
+    pub framework: FrameworkId,
+    /// The group that owns it.
+    pub group: GroupName,
 }
 
 impl NetworkId {
     /// Returns a text that no other network has, from which names and keys are derived.
-    pub(super) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         format!("{}\n{}", self.group, self.framework)
     }
 }
 
 #[derive(Debug)]
-pub(super) struct Lists {
+pub(crate) struct Lists {
     /// The frameworks that have any list.
     frameworks: BTreeMap<FrameworkId, Framework>,
     /// The version of all other frameworks.
@@ -46,7 +49,7 @@ struct Framework {
 #[derive(Debug)]
 struct Known {
     list: Arc<List>,
-    /// Whether the store and the containers' files have this list.
+    /// Whether the disk and the members' files have this list.
     is_recorded: bool,
     /// The last time at which it was sent, or had a container here.
     used: Instant,
@@ -57,14 +60,14 @@ struct Known {
 
 /// The result of an update that was based on the current version.
 #[derive(Debug, Default)]
-pub(super) struct Accepted {
-    pub(super) changed: Vec<NetworkId>,
+pub(crate) struct Accepted {
+    pub(crate) changed: Vec<NetworkId>,
     /// The groups that keep their former list, each with the reason.
-    pub(super) refused: Vec<(GroupName, String)>,
+    pub(crate) refused: Vec<(GroupName, String)>,
 }
 
 impl Lists {
-    pub(super) const fn new(first_version: u64) -> Self {
+    pub(crate) const fn new(first_version: u64) -> Self {
         Self {
             frameworks: BTreeMap::new(),
             empty_version: first_version,
@@ -72,16 +75,16 @@ impl Lists {
         }
     }
 
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.frameworks.values().map(|it| it.groups.len()).sum()
     }
 
-    pub(super) fn version(&self, framework: &FrameworkId) -> u64 {
+    pub(crate) fn version(&self, framework: &FrameworkId) -> u64 {
         let known = self.frameworks.get(framework);
         known.map_or(self.empty_version, |it| it.version)
     }
 
-    pub(super) fn ids(&self) -> Vec<NetworkId> {
+    pub(crate) fn ids(&self) -> Vec<NetworkId> {
         let frameworks = self.frameworks.iter();
         let ids = frameworks.flat_map(|(framework, it)| {
             it.groups.keys().map(|group| NetworkId {
@@ -101,16 +104,23 @@ impl Lists {
         framework.groups.get_mut(&id.group)
     }
 
-    pub(super) fn get(&self, id: &NetworkId) -> Option<Arc<List>> {
+    pub(crate) fn get(&self, id: &NetworkId) -> Option<Arc<List>> {
         self.known(id).map(|it| Arc::clone(&it.list))
     }
 
-    pub(super) fn is_recorded(&self, id: &NetworkId) -> bool {
+    pub(crate) fn is_recorded(&self, id: &NetworkId) -> bool {
         self.known(id).is_some_and(|it| it.is_recorded)
     }
 
+    /// Notes whether the disk and the members' files are up to date.
+    pub(crate) fn set_recorded(&mut self, id: &NetworkId, is_recorded: bool) {
+        if let Some(known) = self.known_mut(id) {
+            known.is_recorded = is_recorded;
+        }
+    }
+
     /// Sets a list, without a check.
-    pub(super) fn set(&mut self, id: NetworkId, list: List, now: Instant) {
+    pub(crate) fn set(&mut self, id: NetworkId, list: List, now: Instant) {
         self.last_version += 1;
         let framework = self.frameworks.entry(id.framework).or_default();
         framework.version = self.last_version;
@@ -142,7 +152,7 @@ impl Lists {
     }
 
     /// Takes the changes out of an update. Returns `None` if they are based on another version.
-    pub(super) fn accept(&mut self, update: &mut Update, now: Instant) -> Option<Accepted> {
+    pub(crate) fn accept(&mut self, update: &mut Update, now: Instant) -> Option<Accepted> {
         if update.based_on != self.version(&update.framework) {
             return None;
         }
@@ -173,7 +183,7 @@ impl Lists {
     }
 
     /// Drops a list that has had no container for a long time.
-    pub(super) fn expire(&mut self, id: &NetworkId, is_used: bool, now: Instant) {
+    pub(crate) fn expire(&mut self, id: &NetworkId, is_used: bool, now: Instant) {
         match self.known_mut(id) {
             Some(known) if is_used => known.used = now,
             Some(known) if now - known.used >= UNUSED_LIST_LIFETIME => self.remove(id),
@@ -182,17 +192,15 @@ impl Lists {
     }
 
     /// Notes the machines without a handshake, or the failure to apply a list. Returns a failure that is new.
-    pub(super) fn note(
+    pub(crate) fn note(
         &mut self,
         id: &NetworkId,
-        is_recorded: bool,
         result: Result<BTreeSet<IpAddr>, String>,
         now: Instant,
     ) -> Option<String> {
         let known = self.known_mut(id)?;
         let since = |it: &IpAddr| (*it, known.unanswered.get(it).copied().unwrap_or(now));
         known.unanswered = result.iter().flatten().map(since).collect();
-        known.is_recorded = is_recorded;
         let former = std::mem::replace(&mut known.failure, result.err());
         known
             .failure
@@ -200,7 +208,7 @@ impl Lists {
             .filter(|it| Some(it) != former.as_ref())
     }
 
-    pub(super) fn reports(
+    pub(crate) fn reports(
         &self,
         framework: &FrameworkId,
         wants_lists: bool,
@@ -223,7 +231,7 @@ impl Lists {
     }
 
     /// Returns the number of networks with a failure, and that of silent machines in all networks.
-    pub(super) fn faults(&self, now: Instant) -> (usize, usize) {
+    pub(crate) fn faults(&self, now: Instant) -> (usize, usize) {
         let all = || self.frameworks.values().flat_map(|it| it.groups.values());
         let failed = all().filter(|it| it.failure.is_some());
         (failed.count(), all().flat_map(|it| it.silent(now)).count())
@@ -238,14 +246,14 @@ impl Known {
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+pub(crate) mod tests {
     use group_network::Subnet;
     use serde_json::json;
 
     use super::*;
 
     /// Returns a list in which `db` has an instance on each of two machines, and `web` none.
-    pub(in super::super) fn list() -> List {
+    pub(crate) fn list() -> List {
         let key = |digit: &str| format!("{}=", digit.repeat(43));
         let db = json!({"address": "10.232.0.2", "instances": ["10.232.1.1", "10.232.1.2"]});
         let list = json!({
@@ -259,7 +267,7 @@ pub(super) mod tests {
         serde_json::from_value(list).unwrap()
     }
 
-    pub(in super::super) fn id(framework: &str, group: &str) -> NetworkId {
+    pub(crate) fn id(framework: &str, group: &str) -> NetworkId {
         NetworkId {
             framework: framework.into(),
             group: group.parse().unwrap(),
@@ -335,10 +343,10 @@ pub(super) mod tests {
         let (peer, later) = (IpAddr::from([10, 0, 0, 2]), start + HANDSHAKE_WAIT);
         for (now, silent) in [(start, 0), (later, 1)] {
             lists.set(shop.clone(), list(), now);
-            lists.note(&shop, true, Ok([peer].into()), now);
+            lists.note(&shop, Ok([peer].into()), now);
             assert_eq!(lists.faults(now), (0, silent));
         }
-        lists.note(&shop, true, Ok(BTreeSet::new()), later);
+        lists.note(&shop, Ok(BTreeSet::new()), later);
         assert_eq!(lists.faults(later), (0, 0));
     }
 }
