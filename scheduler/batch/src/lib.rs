@@ -10,6 +10,8 @@
 //! | [`host`] | all detached batches: their order, their records, and their results on the agents |
 //! | [`api`] | the requests and answers below `/v1/batches` |
 
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
+
 pub mod api;
 pub mod batch_log;
 pub mod commands;

@@ -11,6 +11,8 @@
 //! - [`teams`]: what each team holds of what all share.
 //! - [`records`]: the state as it is stored.
 
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
+
 pub mod access;
 pub mod backend;
 pub mod event;

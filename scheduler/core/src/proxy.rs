@@ -146,7 +146,7 @@ impl ProxyConfig {
     /// Returns the ports that a definition publishes by itself, each with its key.
     pub(crate) fn numbers(&self, spec: &Spec) -> Vec<(PublishedPort, String)> {
         let mut numbers = Vec::new();
-        for (_, key, port) in spec.task.keyed_ports() {
+        for (_, key, port) in spec.task.keyed_ports().filter(|it| !it.2.is_direct) {
             numbers.extend(port.published().map(|it| (it, key.clone())));
         }
         for (_, key, port) in spec.task.open_ports() {

@@ -81,6 +81,26 @@ impl<'a> Scope<'a> {
         items.iter().filter_map(find).collect()
     }
 
+    /// Reads the name of a group with a private network. The core refuses one that is unknown.
+    pub(crate) fn network(&self, own: &Name, field: &Field<'_>) -> Option<Name> {
+        let has_members = |group: &Name| {
+            self.services
+                .iter()
+                .any(|it| it.group().as_ref() == Some(group))
+        };
+        let exists = |it: &Name| self.state.networks.contains_key(it) || has_members(it);
+        let nearest = Self::nearest(Some(own), field, exists)?;
+        let is_plain = field.value.as_str().is_some_and(|it| !it.contains('/'));
+        // The refusal should name a group beside the own, and not one of another team.
+        let parent = own
+            .group()
+            .and_then(|it| it.group())
+            .filter(|_| is_plain && !exists(&nearest));
+        parent.map_or(Some(nearest.clone()), |it| {
+            format!("{it}/{nearest}").parse().ok()
+        })
+    }
+
     /// Reads an item of `after`. Earlier releases took each name as a full one, and so it stays if it
     /// `had_effect` then.
     pub(crate) fn after(

@@ -115,7 +115,7 @@ pub struct Status {
     pub published: Vec<u16>,
     /// The UDP ports on which every agent offers it.
     pub published_udp: Vec<u16>,
-    /// Its loopback ports with their machines, such as `127.0.0.1:5432 on node1`.
+    /// Its ports with `loopback` or `mode: host`, with their machines, such as `127.0.0.1:5432 on node1`.
     pub loopback: Vec<String>,
     /// A job's schedule or parents.
     pub trigger: Option<String>,

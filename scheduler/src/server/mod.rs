@@ -9,9 +9,13 @@
 //! | `Teams`, in the elected one | keeps the table of teams, and sends it to `Leader` and `Batches` | the agents' `Measured` |
 //! | `UploadStore`, in each process | keeps the uploads on this server's disk | `Put`, `Keep`, `ListWanted`, `Read`, `Verify` |
 
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
+
 mod batches;
+#[allow(clippy::disallowed_methods)]
 mod candidate;
 mod effects;
+#[allow(clippy::disallowed_methods)]
 mod empty_start;
 mod forward;
 mod health;
@@ -20,10 +24,12 @@ mod metrics;
 mod migration;
 mod options;
 mod probe;
+#[allow(clippy::disallowed_methods)]
 mod proxies;
 pub mod store;
 mod teams;
 pub mod uploads;
+#[allow(clippy::disallowed_methods)]
 mod view;
 mod workload_metrics;
 

@@ -89,8 +89,8 @@ pub(crate) const TABLE: &[Section] = &[
         ("delay window", Ignored("the delay starts at one second, and doubles with each failure")),
     ] },
     Section { paths: &["services.*.ports.*"], rows: &[
-        ("target published host_ip protocol", Applies("see [names and ports](#names-and-ports)")),
-        ("name app_protocol mode", Applies("only notes, as in Compose")),
+        ("target published host_ip protocol mode", Applies("see [names and ports](#names-and-ports)")),
+        ("name app_protocol", Applies("only notes, as in Compose")),
     ] },
     Section { paths: &["services.*.networks.*"], rows: &[
         ("aliases", AS_IN_COMPOSE),
@@ -119,9 +119,9 @@ pub(crate) const TABLE: &[Section] = &[
         ("uid gid", Ignored("the file keeps its owner, and all users in the container can read it")),
     ] },
     Section { paths: &["networks.*"], rows: &[
-        ("name attachable", Applies("only the project's services can join")),
+        ("name external", Applies("an external network is that of [another project](private-networks.md#join-another-network), by the project's name")),
+        ("attachable", Applies("other projects can always join")),
         ("driver", Applies("`bridge` and `overlay`. Others cause a warning")),
-        ("external", Ignored("other projects and this one reach each other only at published ports")),
         ("internal", Ignored("the services can reach the outside")),
         ("driver_opts ipam enable_ipv4 enable_ipv6", Ignored("all services are in the project's one network, with IPv4")),
         ("labels", Ignored("only services have labels")),

@@ -18,6 +18,8 @@ pub(crate) struct Port {
     pub(crate) published: Option<u16>,
     pub(crate) address: Option<IpAddr>,
     pub(crate) is_udp: bool,
+    /// Whether it has `mode: host`.
+    pub(crate) is_direct: bool,
 }
 
 pub(super) fn read(list: Field<'_>) -> Vec<At<Port>> {
@@ -62,6 +64,7 @@ fn short(text: &str) -> Option<Vec<Port>> {
         published: numbers.next(),
         address,
         is_udp,
+        is_direct: false,
     });
     Some(ports.take(MAX_PORTS + 1).collect())
 }
@@ -82,6 +85,7 @@ fn long(item: Field<'_>) -> Option<Port> {
             .get("protocol")
             .parse("tcp or udp", is_udp)
             .unwrap_or(false),
+        is_direct: item.get("mode").filled() == Some("host"),
         target: item
             .required("target")
             .parse(wanted, |it| it.parse().ok().filter(|it| *it > 0))?,

@@ -37,6 +37,8 @@ pub(crate) struct Service {
     /// The services that it links to, each with the name that it has for that service.
     pub(crate) links: Vec<At<(String, String)>>,
     pub(crate) networks: At<BTreeSet<String>>,
+    /// The projects whose networks it joins, by `external`.
+    pub(crate) external_networks: Vec<At<String>>,
     pub(crate) ports: Vec<At<Port>>,
     pub(crate) mounts: Vec<At<Mount>>,
     /// The folders in memory, by their paths.
@@ -102,6 +104,7 @@ impl Service {
             aliases,
             links,
             networks,
+            external_networks: external_networks(field.get("networks"), context),
             ports: ports::read(field.get("ports")),
             mounts,
             tmpfs,
@@ -182,6 +185,28 @@ fn networks(field: Field<'_>, context: &Context<'_>) -> (At<BTreeSet<String>>, V
         field.at(joined.iter().map(|it| it.0.to_owned()).collect()),
         aliases,
     )
+}
+
+/// Returns the projects that the external ones among a service's networks belong to.
+fn external_networks(field: Field<'_>, context: &Context<'_>) -> Vec<At<String>> {
+    let mut joined: Vec<_> = field.entries().collect();
+    if joined.is_empty() {
+        joined.push(("default", field));
+    }
+    let project = |(key, entry): (&str, Field<'_>)| {
+        let declared = context.declared("networks", key, entry)?;
+        let external = declared.get("external");
+        // The old form is `external: {name: NAME}`.
+        let named = if external.is_map() {
+            external
+        } else {
+            external.is_on().then_some(declared)?
+        };
+        let name = named.get("name").filled().unwrap_or(key);
+        // Docker calls a project's network `PROJECT_default`.
+        Some(external.at(name.strip_suffix("_default").unwrap_or(name).to_owned()))
+    };
+    joined.into_iter().filter_map(project).collect()
 }
 
 fn ulimit((name, field): (&str, Field<'_>)) -> Option<(String, (i64, i64))> {

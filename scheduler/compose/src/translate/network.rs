@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use group_network::HostName;
+use scheduler_core::spec::FIRST_UNPRIVILEGED_PORT;
 use serde_json::json;
 
 use super::definition::Definition;
@@ -79,6 +80,9 @@ impl<'a> Names<'a> {
                 .as_ref()
                 .filter(|_| !self.without_hostname.contains(name)),
         );
+        for At { place, value } in &service.external_networks {
+            definition.push("networks", place, value.as_str());
+        }
         for (alias, place) in self.aliases.get(name).into_iter().flatten() {
             definition.push("aliases", place, alias.as_str());
         }
@@ -111,7 +115,7 @@ pub(super) fn add_ports(
     definition: &mut Definition,
 ) {
     // Files often have one port for IPv4 and for IPv6. It is on loopback only if all its entries are.
-    let mut published = BTreeMap::new();
+    let (mut published, mut direct) = (BTreeMap::new(), BTreeSet::new());
     for At { place, value: port } in &service.ports {
         let is_loopback = port
             .address
@@ -132,6 +136,11 @@ pub(super) fn add_ports(
                     );
                 }
                 *is_closed &= is_loopback;
+                if port.is_direct && number >= FIRST_UNPRIVILEGED_PORT {
+                    report.warn(place, "is published on all agents, and its clients appear as the agent: `mode: host` works only below 1024");
+                } else if port.is_direct && !is_loopback {
+                    direct.insert((number, port.is_udp));
+                }
             }
         }
     }
@@ -145,6 +154,7 @@ pub(super) fn add_ports(
             "container": target,
             "publish": number,
             "protocol": is_udp.then_some("udp"),
+            "mode": direct.contains(&(number, is_udp)).then_some("host"),
             "loopback": is_loopback.then_some(true),
         });
         definition.push("ports", place, port);

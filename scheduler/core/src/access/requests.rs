@@ -303,8 +303,11 @@ impl Rights {
     }
 }
 
-/// Returns the services, groups and jobs that a definition uses or waits for.
+/// Returns the services, groups and jobs that a definition uses or waits for, or whose networks it joins.
 fn used_services(spec: &Spec) -> Vec<&Name> {
     let awaited = spec.parents().iter().chain(spec.dependencies());
-    awaited.chain(spec.uses()).collect()
+    awaited
+        .chain(spec.uses())
+        .chain(spec.further_networks())
+        .collect()
 }

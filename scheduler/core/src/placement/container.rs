@@ -118,7 +118,7 @@ pub(super) fn mesos(parts: &TaskParts<'_>, task: &Task) -> ContainerInfo {
         }
     };
     let networks = bridge.into_iter().chain(task.named_networks());
-    let private = super::private_network::request(parts);
+    let private = super::private_network::requests(parts);
     ContainerInfo {
         r#type: Type::Mesos.into(),
         mesos: image.map(|image| MesosInfo { image: Some(image) }),
@@ -154,7 +154,8 @@ fn port_mappings(
 ) -> Vec<network_info::PortMapping> {
     let mut mappings = Vec::new();
     for (port, number) in task.ports.iter().zip(numbers) {
-        if let (Some(host), Some(inner)) = (*number, inner_port(task, port, *number))
+        let host = number.or(port.publish.filter(|_| port.is_direct));
+        if let (Some(host), Some(inner)) = (host, inner_port(task, port, *number))
             && task.network != Network::Host
             && network.is_none_or(|name| port.networks.iter().any(|it| it == name))
         {

@@ -7,17 +7,22 @@ use crate::Name;
 use crate::spec::{Spec, variable_prefix};
 use crate::state::State;
 
-/// Returns the request for the network, if the task is a member.
-pub(super) fn request(parts: &TaskParts<'_>) -> Option<NetworkInfo> {
-    parts.task().private_network.as_ref()?;
-    let group = parts.name.group()?.network_name().ok()?;
-    let mut request = group_network::request(&group);
-    for port in parts.task().ports.iter().filter(|it| it.loopback) {
-        for protocol in port.protocols() {
-            group_network::open_to_machine(&mut request, protocol, port.container);
+/// Returns the requests for a task's networks. That of its own group comes first.
+pub(super) fn requests(parts: &TaskParts<'_>) -> Vec<NetworkInfo> {
+    let (spec, name) = (&parts.revision.spec, parts.name);
+    let groups = spec.networks(name).flat_map(|it| it.network_name());
+    let mut requests: Vec<_> = groups.map(|it| group_network::request(&it)).collect();
+    if let Some(own) = requests.first_mut() {
+        for port in spec.task.ports.iter().filter(|it| it.loopback) {
+            for protocol in port.protocols() {
+                group_network::open_to_machine(own, protocol, port.container);
+            }
+        }
+        for host in spec.host_names(name) {
+            group_network::add_own_name(own, &host);
         }
     }
-    Some(request)
+    requests
 }
 
 /// Returns the variables with a member's own ports, and with the names and ports of the members that it uses.

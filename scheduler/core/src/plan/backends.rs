@@ -6,8 +6,8 @@ use std::net::{IpAddr, Ipv4Addr};
 use group_network::{HostName, List};
 use model::TaskId;
 
-use crate::Timestamp;
 use crate::state::{GroupNetwork, Instance, NetworkFault, Obstacle, Workload};
+use crate::{Name, Timestamp};
 
 /// The facts about a private network that the plan of a member depends on.
 #[derive(Debug, Clone, PartialEq)]
@@ -42,7 +42,7 @@ impl RouterFacts<'_> {
     }
 }
 
-/// The instances behind a workload's names while its plan is made.
+/// The instances behind a workload's names in one network, while its plan is made.
 #[derive(Default)]
 pub(super) struct Backends<'a> {
     facts: Option<NetworkFacts<'a>>,
@@ -55,14 +55,15 @@ pub(super) struct Backends<'a> {
 impl<'a> Backends<'a> {
     pub(super) fn new(
         workload: &Workload,
+        group: &Name,
         receivers: &[&Instance],
         facts: Option<NetworkFacts<'a>>,
     ) -> Self {
         let all = receivers.iter();
-        let members = all.filter(|it| workload.spec_of(it).is_member());
+        let members = all.filter(|it| workload.has_joined(it, group));
         let address = |it: &&Instance| facts.as_ref()?.network.address_of(it);
         Self {
-            name: workload.name.host_name().ok(),
+            name: workload.name.host_name_in(group).ok(),
             tasks: members.clone().map(|it| it.task_id.clone()).collect(),
             staying: members.filter_map(address).collect(),
             facts,

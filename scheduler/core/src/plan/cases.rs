@@ -327,7 +327,7 @@ impl Case {
                 owners: &BTreeMap::new(),
                 used: Vec::new(),
             },
-            network: None,
+            networks: Default::default(),
             launch_timeout: seconds(300),
             uptime: None,
             resumed: Some(if self.has("back") { NOW } else { OLD }),

@@ -63,8 +63,8 @@ pub(crate) struct Situation<'a> {
     pub(crate) pinning: Pinning<'a>,
     pub(crate) unknown: Unknown<'a>,
     pub(crate) ports: PortFacts<'a>,
-    /// The private network of its group, if it is a member.
-    pub(crate) network: Option<NetworkFacts<'a>>,
+    /// Those of its private networks that exist, by their groups.
+    pub(crate) networks: BTreeMap<Name, NetworkFacts<'a>>,
     /// Time after which a task that does not run yet has failed.
     pub(crate) launch_timeout: Duration,
     /// The end of the scheduler's last outage. `None` while there is no master.
@@ -118,8 +118,8 @@ pub(crate) struct Plan {
     pub(crate) has_started: bool,
     /// The addresses behind each of its published ports.
     pub(crate) routes: BTreeMap<PublishedPort, Arc<[String]>>,
-    /// The tasks that get the new connections to its names, if it is a member of a private network.
-    pub(crate) backends: Option<BTreeSet<TaskId>>,
+    /// The tasks that get the new connections to its names, in each of its private networks.
+    pub(crate) backends: BTreeMap<Name, BTreeSet<TaskId>>,
     /// The reason why something that is needed can't be done yet.
     pub(crate) obstacle: Option<Obstacle>,
     /// The reason why old instances stay, if their successors can't fit.

@@ -29,8 +29,8 @@ pub(super) struct Routes<'a> {
     service: &'a Workload,
     all: BTreeMap<PublishedPort, Route<'a>>,
     proxies: &'a Reports,
-    /// `None` unless it is a member of a private network.
-    backends: Option<Backends<'a>>,
+    /// For each of its private networks.
+    backends: BTreeMap<Name, Backends<'a>>,
     /// A number that it wants, and that another service has.
     pub(super) contested: Option<PortFault>,
     /// A port that leaves out an instance, because its datagrams could return to a proxy.
@@ -49,10 +49,13 @@ struct Route<'a> {
 impl<'a> Routes<'a> {
     pub(super) fn new(service: &'a Workload, situation: &Situation<'a>) -> Self {
         let ports = &situation.ports;
-        let backends = service.is_member().then(|| {
+        let in_network = |group: Name| {
             let receivers = choose_receivers(service, service.tasks().collect(), situation);
-            Backends::new(service, &receivers, situation.network.clone())
-        });
+            let facts = situation.networks.get(&group).cloned();
+            let backends = Backends::new(service, &group, &receivers, facts);
+            (group, backends)
+        };
+        let backends = service.networks().into_iter().map(in_network).collect();
         let mut routes = Self {
             service,
             all: BTreeMap::new(),
@@ -109,7 +112,7 @@ impl<'a> Routes<'a> {
     /// Records that the plan stops an instance. Fails, and records nothing, if it is the last address that some
     /// proxy or router knows, which may still learn another one.
     pub(super) fn release(&mut self, instance: &Instance) -> Result<(), Obstacle> {
-        if let Some(obstacle) = self.backends.as_ref().and_then(|it| it.holds(instance)) {
+        if let Some(obstacle) = self.backends.values().find_map(|it| it.holds(instance)) {
             return Err(obstacle);
         }
         let own = |port: &PublishedPort, route: &Route<'_>| {
@@ -149,30 +152,30 @@ impl<'a> Routes<'a> {
                 route.staying.remove(&own);
             }
         }
-        if let Some(backends) = &mut self.backends {
+        for backends in self.backends.values_mut() {
             backends.release(instance);
         }
         Ok(())
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.all.is_empty() && self.backends.is_none()
+        self.all.is_empty() && self.backends.is_empty()
     }
 
     /// Returns the last time at which a silent proxy or router may have held up a stop.
     pub(super) fn recovered(&self) -> Option<Timestamp> {
         let of_proxies = (!self.all.is_empty()).then_some(self.proxies.recovered);
-        of_proxies.max(self.network().map(|it| it.recovered))
+        of_proxies.max(self.networks().map(|it| it.recovered).max())
     }
 
-    fn network(&self) -> Option<&NetworkFacts<'a>> {
-        self.backends.as_ref()?.facts()
+    fn networks(&self) -> impl Iterator<Item = &NetworkFacts<'a>> {
+        self.backends.values().filter_map(Backends::facts)
     }
 
     /// Returns what has yet to learn of the instances, so that each port and name leads to one.
     pub(super) fn unserved(&self) -> Option<Obstacle> {
         let at_proxies = (!self.are_served()).then(|| Obstacle::Dependency(proxy::name()));
-        at_proxies.or_else(|| self.backends.as_ref()?.unserved())
+        at_proxies.or_else(|| self.backends.values().find_map(Backends::unserved))
     }
 
     /// Returns whether each port leads to an instance on all agents whose proxies answer.
@@ -186,7 +189,7 @@ impl<'a> Routes<'a> {
 
     /// Returns the first reason why requests to the service, or its own requests to the `used` ports, may fail.
     pub(super) fn fault(&self, used: &[u16]) -> Option<PortFault> {
-        if let Some(fault) = self.network().and_then(|it| it.fault) {
+        if let Some(fault) = self.networks().find_map(|it| it.fault) {
             return Some(PortFault::Network(fault.clone()));
         }
         let own = || {
@@ -202,8 +205,10 @@ impl<'a> Routes<'a> {
         found.or_else(own).or_else(|| used.iter().find_map(of_used))
     }
 
-    pub(super) fn take_backends(&mut self) -> Option<BTreeSet<TaskId>> {
-        self.backends.as_mut().map(Backends::take_tasks)
+    pub(super) fn take_backends(&mut self) -> BTreeMap<Name, BTreeSet<TaskId>> {
+        let all = self.backends.iter_mut();
+        all.map(|(group, it)| (group.clone(), it.take_tasks()))
+            .collect()
     }
 
     pub(super) fn into_lists(self) -> BTreeMap<PublishedPort, Arc<[String]>> {

@@ -51,8 +51,8 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// It also has jobs that run on deployment, finished instances, waits for a start, volumes of groups or without a size,
 /// and checks that only gate. Format 8 has added the records of volumes and of the tasks that were given up.
 /// Format 9 has added resolved images and their gate, the files of containers, stopped services, `restart: never`,
-/// and detached batches.
-const FORMAT: u32 = 9;
+/// and detached batches. Format 10 has added further private networks, and ports with `mode: host`.
+const FORMAT: u32 = 10;
 
 /// Earlier formats stored the copies of volumes with instances.
 const FIRST_FORMAT_WITH_VOLUMES: u32 = 8;

@@ -107,10 +107,12 @@ impl Changed {
             | Self::Unknown
             | Self::Descriptions
             | Self::NetworkSupport => queue.add_cluster_watchers(),
-            Self::Network(group) => queue.add(store.members_of(group).map(|it| &it.name)),
-            Self::Routers(group) | Self::GroupVolumes(group) => {
-                queue.add_cluster_watchers_in(group)
+            Self::Network(group) => queue.add(store.all_in_network(group).map(|it| &it.name)),
+            Self::Routers(group) => {
+                queue.add_cluster_watchers_in(group);
+                queue.add_cluster_watchers_among(store.guests_of(group).map(|it| &it.name));
             }
+            Self::GroupVolumes(group) => queue.add_cluster_watchers_in(group),
             Self::DrainBegan(agent) | Self::DrainEnded(agent) => {
                 queue.add(store.workloads_on(agent));
                 queue.add_cluster_watchers();

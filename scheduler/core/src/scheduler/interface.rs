@@ -1,7 +1,7 @@
 //! The inputs and effects of the decision core.
 
-use std::collections::BTreeSet;
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -11,8 +11,8 @@ use messages::v1::master::response::get_agents;
 use messages::v1::offer::Operation;
 use messages::v1::quota::QuotaConfig;
 use messages::v1::{InverseOffer, Offer, OfferId, Task, TaskStatus};
-use model::uploads::Upload;
 use model::claims::{ClaimReport, Claims};
+use model::uploads::Upload;
 use model::{AgentId, FrameworkId, TaskId};
 use transfers::descriptions::{Describe, Described};
 

@@ -38,6 +38,12 @@ impl Task {
         {
             all.push(self.ports.iter().map(|it| it.loopback).collect());
         }
+        if let Some(all) = parts.as_array_mut()
+            && self.ports.iter().any(|it| it.is_direct)
+        {
+            let direct = self.ports.iter().map(|it| it.is_direct);
+            all.push(json!({"direct": direct.collect::<Value>()}));
+        }
         if let Some((all, resolved)) = parts.as_array_mut().zip(self.resolved_image()) {
             all.push(json!(resolved.image.name));
         }

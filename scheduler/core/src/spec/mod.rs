@@ -38,6 +38,7 @@ pub use job::{After, Job, Trigger};
 pub use model::image_rules::ImageRules;
 pub use pod::{Mount, Pod, PodContainer};
 pub use private_network::PrivateNetwork;
+pub use publish::FIRST_UNPRIVILEGED_PORT;
 pub(crate) use publish::variable_prefix;
 pub use resolved_image::{ImageCheck, ResolvedImage};
 pub use schedule::{Cron, Repeat, Schedule, Times};

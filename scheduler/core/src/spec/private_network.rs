@@ -1,6 +1,6 @@
 //! The part of a definition that puts its tasks into the private network of their group.
 
-use group_network::{GroupName, HostName, ValueError};
+use group_network::{GroupName, HostName, MAX_FURTHER_NETWORKS, ValueError};
 use serde::{Deserialize, Serialize};
 
 use super::{Engine, HostPort, Network, Port, PortRef, Probe, Problem, Spec, Task};
@@ -17,6 +17,9 @@ pub struct PrivateNetwork {
     /// Further host names.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub aliases: Vec<HostName>,
+    /// The other groups whose networks it joins as a guest.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub further: Vec<Name>,
 }
 
 impl Name {
@@ -31,6 +34,16 @@ impl Name {
         last.to_ascii_lowercase().parse()
     }
 
+    /// Returns the name that it has in a group's network whoever else joins. For a guest, that is its path without the
+    /// groups that both have in common: `blog-web` for `team/blog/web` in `team/proxy`.
+    pub fn host_name_in(&self, group: &Self) -> Result<HostName, ValueError> {
+        let parts: Vec<_> = self.as_str().split('/').collect();
+        let common = parts.iter().zip(group.as_str().split('/'));
+        let common = common.take_while(|(own, other)| *own == other).count();
+        let rest = parts.get(common.min(parts.len() - 1)..).unwrap_or_default();
+        rest.join("-").to_ascii_lowercase().parse()
+    }
+
     /// Returns the name by which agents know the network of this group.
     pub(crate) fn network_name(&self) -> Result<GroupName, ValueError> {
         self.as_str().parse()
@@ -43,7 +56,9 @@ impl Task {
     pub fn close_unpublished_ports(&mut self) {
         let is_member = self.private_network.is_some();
         for port in self.ports.iter_mut().filter(|_| is_member) {
-            if port.host == HostPort::Any && (port.publish.is_none() || port.loopback) {
+            if port.host == HostPort::Any
+                && (port.publish.is_none() || port.loopback || port.is_direct)
+            {
                 port.host = HostPort::None;
             }
         }
@@ -66,8 +81,21 @@ impl Spec {
         self.task.private_network.is_some()
     }
 
+    /// Returns the other groups whose networks its tasks join.
+    pub fn further_networks(&self) -> &[Name] {
+        (self.task.private_network.as_ref()).map_or(&[], |it| &it.further)
+    }
+
+    /// Iterates over the groups in whose networks the tasks of the workload `own` are. Its own group comes first.
+    pub(crate) fn networks(&self, own: &Name) -> impl Iterator<Item = Name> + use<'_> {
+        let group = own.group().filter(|_| self.is_member());
+        group
+            .into_iter()
+            .chain(self.further_networks().iter().cloned())
+    }
+
     /// Returns the host names of the workload `own` in its private network.
-    pub(crate) fn host_names(&self, own: &Name) -> Vec<HostName> {
+    pub fn host_names(&self, own: &Name) -> Vec<HostName> {
         let Some(network) = &self.task.private_network else {
             return Vec::new();
         };
@@ -97,6 +125,12 @@ impl Spec {
         if task.engine() != Engine::Mesos || task.pod.is_some() {
             let message = "needs the Mesos containerizer, and a service that is no pod";
             problems.push(Problem::new("private_network", message));
+        }
+        if self.further_networks().len() > MAX_FURTHER_NETWORKS {
+            let message = format!(
+                "can name at most {MAX_FURTHER_NETWORKS} networks: let the others join this group's"
+            );
+            problems.push(Problem::new("networks", message));
         }
         if task.network != Network::Bridge {
             let message = "can't be combined with another 'network' than the bridge";

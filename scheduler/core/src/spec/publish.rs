@@ -7,6 +7,9 @@ use crate::Name;
 use crate::placement::variable_name;
 use crate::proxy::{Protocol, PublishedPort};
 
+/// The first port that needs no grant. `mode: host` takes a port from any program on the machine, so it ends below.
+pub const FIRST_UNPRIVILEGED_PORT: u16 = 1024;
+
 impl Spec {
     /// Iterates over the services whose addresses its tasks get.
     pub fn uses(&self) -> impl Iterator<Item = &Name> {
@@ -18,12 +21,25 @@ impl Spec {
         self.task.ports.iter().flat_map(Port::published)
     }
 
+    /// Iterates over those that the proxies serve.
+    pub fn proxied_ports(&self) -> impl Iterator<Item = PublishedPort> {
+        let ports = self.task.ports.iter().filter(|it| !it.is_direct);
+        ports.flat_map(Port::published)
+    }
+
+    /// Iterates over those with `mode: host`.
+    pub fn direct_ports(&self) -> impl Iterator<Item = PublishedPort> {
+        let ports = self.task.ports.iter().filter(|it| it.is_direct);
+        ports.flat_map(Port::published)
+    }
+
     pub(super) fn publishing_problems(&self) -> Vec<Problem> {
         let (mut problems, mut numbers) = (Vec::new(), BTreeSet::new());
         let ports = &self.task.ports;
         for (index, port) in ports.iter().enumerate() {
             let message = match port.publish {
                 None if port.loopback => "needs a 'publish' number for 'loopback'",
+                None if port.is_direct => "needs a 'publish' number for 'mode: host'",
                 None => continue,
                 Some(_) if self.job().is_some() => "can only be published by a service",
                 Some(_) if port.loopback && !self.is_member() => {
@@ -33,6 +49,16 @@ impl Spec {
                 Some(_) if port.loopback && (port.host != HostPort::None || port.service != 0) => {
                     "can't have 'loopback' and a port of the agent or a service port, which other machines \
                      could reach: remove 'host'"
+                }
+                Some(_) if port.is_direct && !self.is_member() => {
+                    "needs `private_network: true` for 'mode: host'"
+                }
+                Some(_) if port.is_direct && (port.loopback || port.host != HostPort::None) => {
+                    "can't have 'mode: host' with 'loopback' or 'host': remove that"
+                }
+                Some(FIRST_UNPRIVILEGED_PORT..) if port.is_direct => {
+                    "can have 'mode: host' only below 1024, where a grant is needed: write 'host' in place of \
+                     'publish' and 'mode', with a port that the agents offer"
                 }
                 Some(0) => "must be published on a number from 1 to 65535",
                 Some(number) if ports.iter().any(|it| it.host == HostPort::Fixed(number)) => {

@@ -261,6 +261,9 @@ pub struct Port {
     /// Whether `publish` opens only at 127.0.0.1 of the instance's machine. It then has no host port and no service port.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub loopback: bool,
+    /// Whether `publish` opens only on the instance's machine, without the proxy, so that clients keep their addresses.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_direct: bool,
     /// Whether [`HostPort::Any`] takes the number of the service port if the agent offers it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub wants_service_port: bool,

@@ -39,7 +39,7 @@ impl PartialEq for Edition {
 impl Port {
     /// Returns whether the scheduler has yet to give it a service port.
     pub(crate) const fn needs_service_port(&self) -> bool {
-        self.service == 0 && !self.loopback
+        self.service == 0 && !self.loopback && !self.is_direct
     }
 }
 

@@ -11,8 +11,8 @@ use model::{ExecutorId, TaskId};
 use serde::{Deserialize, Serialize};
 
 use super::{Agent, Instance, Workload};
-use crate::Timestamp;
 use crate::spec::{Spec, stable_hash};
+use crate::{Name, Timestamp};
 
 /// The private network of a group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,6 +22,9 @@ pub struct GroupNetwork {
     /// The members that a lost state has launched, each with the names for which it got connections.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub unknown: BTreeMap<TaskId, BTreeSet<HostName>>,
+    /// The guest that has each of the short names that several guests may want. It keeps the name while it wants it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub guest_names: BTreeMap<HostName, Name>,
     /// The position of the next member's address. It only grows, and wraps around in the subnet.
     next_member: u64,
 }
@@ -96,9 +99,23 @@ impl Workload {
         self.live_specs().any(Spec::is_member)
     }
 
-    /// Iterates over the instances whose tasks are in that network.
-    pub(crate) fn member_tasks(&self) -> impl Iterator<Item = &Instance> {
-        self.tasks().filter(|it| self.spec_of(it).is_member())
+    /// Returns the groups in whose networks any of its tasks is, or is going to be.
+    pub(crate) fn networks(&self) -> BTreeSet<Name> {
+        self.live_specs()
+            .flat_map(|it| it.networks(&self.name))
+            .collect()
+    }
+
+    /// Returns whether an instance's task is in a group's network.
+    pub(crate) fn has_joined(&self, instance: &Instance, group: &Name) -> bool {
+        self.spec_of(instance)
+            .networks(&self.name)
+            .any(|it| it == *group)
+    }
+
+    /// Iterates over the instances whose tasks are in a group's network.
+    pub(crate) fn tasks_in<'a>(&'a self, group: &'a Name) -> impl Iterator<Item = &'a Instance> {
+        self.tasks().filter(|it| self.has_joined(it, group))
     }
 }
 
@@ -113,6 +130,7 @@ impl GroupNetwork {
         Self {
             list: Arc::new(list),
             unknown: BTreeMap::new(),
+            guest_names: BTreeMap::new(),
             next_member: 0,
         }
     }

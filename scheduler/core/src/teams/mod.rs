@@ -61,7 +61,11 @@ pub(crate) fn add_definitions<'a>(
             }
         }
         total[Item::PublishedPorts].used += spec.published().count() as f64;
-        networks.extend(name.group().filter(|_| spec.is_member()));
+        // A guest keeps a network whose own members have gone.
+        networks.extend(
+            spec.networks(name)
+                .filter(|it| it.top_group() == name.top_group()),
+        );
         let wanted = (spec.task.own_volumes()).fold(0, |sum, it| it.1.saturating_add(sum));
         let existing = state
             .own_volumes(name)

@@ -105,10 +105,9 @@ fn members_reach_each_other_by_name_and_nothing_is_published() {
     );
     let networks = app.container.unwrap().network_infos;
     assert_eq!(networks[0].port_mappings, []);
-    assert_eq!(
-        networks[1],
-        group_network::request(&"shop".parse().unwrap())
-    );
+    let mut request = group_network::request(&"shop".parse().unwrap());
+    group_network::add_own_name(&mut request, &"app".parse().unwrap());
+    assert_eq!(networks[1], request);
     assert_eq!(reached(&cluster, "a1", "db"), ["db"]);
     assert_eq!(list(&cluster, "a0"), list(&cluster, "a1"));
     assert_eq!((cluster.running.len(), cluster.routing.lists.len()), (2, 0));

@@ -28,7 +28,7 @@ const SYNONYMS: &[(&str, &str)] = &[
     ("fetch", "uris artifact artifacts"),
     ("constraints", "nodeselector affinity placement"),
     ("labels", "annotations meta tags"),
-    ("network", "networks networkmode"),
+    ("network", "networkmode"),
     (
         "private_network",
         "private internal groupnetwork privatenetworks",

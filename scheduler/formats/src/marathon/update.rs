@@ -110,6 +110,7 @@ fn keep_short_form(spec: &mut Spec, old: &Spec, is_same: impl Fn(&str) -> bool) 
         let mut former = old.task.ports.iter();
         if let Some(former) = former.find(|it| it.name == port.name) {
             (port.publish, port.loopback) = (former.publish, former.loopback);
+            port.is_direct = former.is_direct;
         }
     }
     let network = &old.task.private_network;

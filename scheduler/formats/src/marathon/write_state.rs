@@ -132,7 +132,7 @@ pub fn task(workload: &Workload, instance: &Instance) -> Value {
         "region": instance.agent.attributes.get("@region"),
         "zone": instance.agent.attributes.get("@zone"),
         "ports": [],
-        "servicePorts": ports.iter().filter(|it| !it.loopback).map(|it| it.service).collect::<Value>(),
+        "servicePorts": ports.iter().filter(|it| !it.loopback && !it.is_direct).map(|it| it.service).collect::<Value>(),
         "ipAddresses": [],
         "state": phase.task_state().as_str_name(),
         "healthCheckResults": [],

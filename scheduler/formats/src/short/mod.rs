@@ -29,7 +29,7 @@ pub(crate) fn read(field: &Field<'_>, scope: &Scope<'_>, found: &mut Definitions
         let name = field.get(if is_service { "service" } else { "job" });
         let name = name.gives("name").name();
         let mut task = task::read(field, is_service);
-        private_network::read(field, &mut task);
+        private_network::read(field, name.as_ref(), scope, &mut task);
         task.uses = scope.uses(name.as_ref(), field);
         let expands = field.get("expand").flag().unwrap_or(true);
         task.expands_addresses = expands && task.refers_to_addresses();

@@ -25,10 +25,18 @@ pub(super) fn read(list: &Field<'_>, is_service: bool) -> Vec<Port> {
             service: host.unwrap_or(0),
             publish: field.get("publish").whole(),
             loopback: field.get("loopback").is_on(),
+            is_direct: field
+                .get("mode")
+                .parse("host or ingress", is_host_mode)
+                .unwrap_or(false),
             ..port
         }
     };
     list.one_or_more().iter().enumerate().map(read).collect()
+}
+
+fn is_host_mode(text: &str) -> Option<bool> {
+    matches!(text, "host" | "ingress").then_some(text == "host")
 }
 
 pub(super) fn write(it: &Port) -> Value {
@@ -38,6 +46,7 @@ pub(super) fn write(it: &Port) -> Value {
         "labels": it.labels,
         "publish": it.publish,
         "loopback": it.loopback.then_some(true),
+        "mode": it.is_direct.then_some("host"),
         "container": (it.container != 0).then_some(it.container),
         "host": match it.host {
             HostPort::Fixed(port) => Some(port),

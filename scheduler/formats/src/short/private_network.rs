@@ -1,4 +1,4 @@
-//! The keys `private_network` and `aliases`, and the defaults that they change.
+//! The keys `private_network`, `aliases` and `networks`, and the defaults that they change.
 
 use std::collections::BTreeSet;
 
@@ -10,18 +10,25 @@ use scheduler_core::spec::{
 use scheduler_core::state::State;
 
 use crate::field::{Field, MAX_FINDINGS};
+use crate::scope::Scope;
 use crate::{Definition, Definitions, Finding};
 
 const KEY: &str = "private_network";
 
 /// Puts a task into the private network of its group, if its definition asks for that.
-pub(super) fn read(field: &Field<'_>, task: &mut Task) {
+pub(super) fn read(field: &Field<'_>, name: Option<&Name>, scope: &Scope<'_>, task: &mut Task) {
     let key = field.get(KEY);
     if key.is_set() {
         key.clone().gives(KEY);
     }
-    let aliases = field.get("aliases");
+    let (aliases, networks) = (
+        field.get("aliases"),
+        field.get("networks").gives("networks"),
+    );
     if !key.is_on() {
+        networks.forbid(
+            "needs `private_network: true`. For a network of Docker or CNI, write 'network'",
+        );
         return aliases.forbid("needs `private_network: true`");
     }
     let alias = |field: &Field<'_>| {
@@ -29,7 +36,14 @@ pub(super) fn read(field: &Field<'_>, task: &mut Task) {
         name.map_err(|error| field.refuse(error.to_string())).ok()
     };
     let aliases = aliases.one_or_more().iter().filter_map(alias).collect();
-    task.private_network = Some(PrivateNetwork { aliases });
+    let mut further = Vec::new();
+    for item in networks.one_or_more() {
+        let group = name.and_then(|it| scope.network(it, &item));
+        let is_new =
+            |it: &Name| !further.contains(it) && name.and_then(Name::group).as_ref() != Some(it);
+        further.extend(group.filter(is_new));
+    }
+    task.private_network = Some(PrivateNetwork { aliases, further });
     if !field.has("network") {
         task.network = Network::Bridge;
     }
@@ -59,7 +73,7 @@ pub(super) fn read(field: &Field<'_>, task: &mut Task) {
 
 impl Definitions {
     /// Returns a warning for each definition that stays outside the private network of its group, or leaves it,
-    /// without saying so.
+    /// without saying so. Adds one for each name that means two services in the networks of a guest.
     pub fn outside_networks(&self, state: &State) -> Vec<Finding> {
         let members = self.workloads.iter().filter(|it| it.spec.is_member());
         let new: BTreeSet<Name> = members.filter_map(|it| it.name.group()).collect();
@@ -77,6 +91,43 @@ impl Definitions {
             is_unstated.then(|| it.origins.locate(&Problem { path, message }))
         };
         let warnings = self.workloads.iter().filter_map(warning);
-        warnings.take(MAX_FINDINGS).collect()
+        let shared = self.workloads.iter().flat_map(|guest| {
+            let groups = guest.spec.further_networks().iter();
+            groups.filter_map(|group| self.shared_names(guest, group, state))
+        });
+        warnings.chain(shared).take(MAX_FINDINGS).collect()
+    }
+
+    /// Returns a warning if the names of a guest's own group mean other services in a further network.
+    fn shared_names(&self, guest: &Definition, group: &Name, state: &State) -> Option<Finding> {
+        let (own_group, further) = (guest.name.group()?, state.networks.get(group)?);
+        let neighbours = self
+            .workloads
+            .iter()
+            .filter(|it| it.name.is_within(&own_group));
+        let mut own: BTreeSet<_> = neighbours
+            .flat_map(|it| it.spec.host_names(&it.name))
+            .collect();
+        let deployed = state.networks.get(&own_group).into_iter();
+        own.extend(deployed.flat_map(|it| it.list.services.keys()).cloned());
+        let firm = guest.name.host_name_in(group).ok()?;
+        let is_other = |name: &&HostName| {
+            let owner = further.guest_names.get(*name);
+            further.list.services.contains_key(*name)
+                && **name != firm
+                && owner.is_none_or(|it| !it.is_within(&own_group))
+        };
+        let shared: Vec<_> = own
+            .iter()
+            .filter(is_other)
+            .map(|it| format!("'{it}'"))
+            .collect();
+        let message = format!(
+            "joins the network of '{group}', where another service has the name {}. In this service, that name means its \
+             own group's. From that network, this service is reached as '{firm}'",
+            shared.join(", ")
+        );
+        let path = "networks".to_owned();
+        (!shared.is_empty()).then(|| guest.origins.locate(&Problem { path, message }))
     }
 }

@@ -59,7 +59,9 @@ impl InstanceAddresses {
 
 /// Returns the numbers on which all agents offer a service with this protocol.
 pub(super) fn published(workload: &Workload, protocol: Protocol) -> Vec<u16> {
-    let own = workload.publishing_specs().flat_map(|it| it.published());
+    let own = workload
+        .publishing_specs()
+        .flat_map(|it| it.proxied_ports());
     let used = workload.used_ports.values();
     let used = used.chain(workload.former_ports.keys());
     let all = own.chain(used.copied().map(PublishedPort::tcp));
@@ -72,20 +74,25 @@ pub(super) fn published(workload: &Workload, protocol: Protocol) -> Vec<u16> {
     numbers
 }
 
-/// Returns each loopback port of a service with the machines on which it answers.
+/// Returns each port of a service that has `loopback` or `mode: host`, with the machines on which it answers.
 pub(super) fn loopback(workload: &Workload) -> Vec<String> {
     let mut hosts = BTreeMap::<_, BTreeSet<_>>::new();
     let running = workload.tasks().filter(|it| it.phase == Phase::Running);
     for instance in running.filter(|it| it.goal == Goal::Run) {
-        let ports = workload.spec_of(instance).published();
-        for port in ports.filter(|it| it.is_loopback) {
+        let spec = workload.spec_of(instance);
+        for port in spec
+            .published()
+            .filter(|it| it.is_loopback)
+            .chain(spec.direct_ports())
+        {
             hosts.entry(port).or_default().insert(&*instance.agent.host);
         }
     }
     let describe = |(port, hosts): (PublishedPort, BTreeSet<&str>)| {
         let mut shown: Vec<_> = hosts.iter().copied().take(MAX_HOSTS).collect();
         shown.extend((hosts.len() > MAX_HOSTS).then_some("…"));
-        format!("{port} on {}", shown.join(", "))
+        let noun = if port.is_loopback { "" } else { "port " };
+        format!("{noun}{port} on {}", shown.join(", "))
     };
     hosts.into_iter().map(describe).collect()
 }

@@ -17,8 +17,12 @@ impl Admission<'_> {
     pub(crate) fn check_networks(&self, edits: &Edits) -> Result<(), Refusal> {
         let mut groups = BTreeMap::<Name, BTreeSet<&Name>>::new();
         for name in edits.workloads.keys() {
-            if edits.spec(self.store, name).is_some_and(Spec::is_member) {
+            if let Some(spec) = edits.spec(self.store, name).filter(|it| it.is_member()) {
                 groups.entry(network_of(name)?).or_default().insert(name);
+                for group in spec.further_networks() {
+                    self.check_guest(name, group, edits)?;
+                    groups.entry(group.clone()).or_default().insert(name);
+                }
             } else if let Some(group) = name.group().filter(|it| self.has_network(it)) {
                 groups.entry(group).or_default();
             }
@@ -31,13 +35,32 @@ impl Admission<'_> {
             )));
         }
         groups.into_iter().try_for_each(|(group, mut members)| {
-            members.extend(self.store.members_of(&group).map(|it| &it.name));
+            members.extend(self.store.all_in_network(&group).map(|it| &it.name));
             self.check_members(&group, &members, edits)
         })
     }
 
     fn has_network(&self, group: &Name) -> bool {
         self.store.networks.contains_key(group)
+    }
+
+    /// Checks that a workload can join the network of another group.
+    fn check_guest(&self, name: &Name, group: &Name, edits: &Edits) -> Result<(), Refusal> {
+        let is_new_member = |it: &Name| {
+            it.group().as_ref() == Some(group)
+                && edits.spec(self.store, it).is_some_and(Spec::is_member)
+        };
+        if !self.has_network(group) && !edits.workloads.keys().any(is_new_member) {
+            let message = format!(
+                "names the network of '{group}', which does not exist. A network has the name of its Compose project, \
+                 or of its group with `{KEY}: true`: first deploy that, or write its name"
+            );
+            return Err(invalid(name, "networks", message));
+        }
+        let checked = name.host_name_in(group);
+        checked
+            .map(drop)
+            .map_err(|error| invalid(name, "networks", error.to_string()))
     }
 
     /// Checks that each name has one owner, and that members use only members.
@@ -52,7 +75,13 @@ impl Admission<'_> {
         let is_edited = |name: &Name| edits.workloads.contains_key(name);
         let mut owners = BTreeMap::new();
         for (&name, own) in members.iter().filter_map(|it| Some((it, spec(it)?))) {
-            for host in own.host_names(name) {
+            let hosts = if name.group().as_ref() == Some(group) {
+                own.host_names(name)
+            } else {
+                let is_guest = own.further_networks().contains(group);
+                Vec::from_iter(name.host_name_in(group).ok().filter(|_| is_guest))
+            };
+            for host in hosts {
                 if let Some(other) = owners.insert(host.clone(), name).filter(|it| *it != name) {
                     let (name, other) = if is_edited(name) {
                         (name, other)

@@ -52,7 +52,7 @@ impl Admission<'_> {
                 }
             }
             let needs_proxy =
-                spec.proxied_uses(name).next().is_some() || spec.published().next().is_some();
+                spec.proxied_uses(name).next().is_some() || spec.proxied_ports().next().is_some();
             let takes_name =
                 edits.workloads.contains_key(&proxy::name()) && !is_proxy(&proxy::name());
             if needs_proxy && (proxies::is_name_taken(self.store) || takes_name) {
@@ -74,7 +74,8 @@ impl Admission<'_> {
     /// Refuses the port of a daemon, unless the service has it already and so must stay changeable.
     fn check_reserved_ports(&self, name: &Name, spec: &Spec) -> Result<(), Refusal> {
         let config = &self.settings.config().proxy;
-        for (port, _) in config.numbers(spec) {
+        let proxied = config.numbers(spec).into_iter().map(|it| it.0);
+        for port in proxied.chain(spec.direct_ports()) {
             let (first, last) = (probe::PORT, *TUNNEL_PORTS.end());
             let owner = if port.protocol == Protocol::Udp && (first..=last).contains(&port.number) {
                 format!("since the tunnels of private networks have UDP ports {first} to {last}")
@@ -145,8 +146,14 @@ impl Admission<'_> {
             }
             if !edits.workloads.contains_key(name) {
                 let specs = service.publishing_specs().chain([service.spec()]);
-                let numbers = specs.flat_map(|it| self.settings.config().proxy.numbers(it));
-                owners.extend(numbers.map(|(port, _)| (port.on_all_agents(), name)));
+                for spec in specs {
+                    let proxied = self.settings.config().proxy.numbers(spec);
+                    let ports = proxied
+                        .into_iter()
+                        .map(|it| it.0)
+                        .chain(spec.direct_ports());
+                    owners.extend(ports.map(|it| (it.on_all_agents(), name)));
+                }
             }
         }
         for (name, next) in &edits.workloads {

@@ -9,8 +9,10 @@ impl Admission<'_> {
         for name in &edits.rolled_back {
             let spec = edits.spec(self.store, name).into_iter();
             let mut files = spec.flat_map(|it| &it.task.files);
-            let evicted =
-                files.find(|it| it.upload(name).is_some_and(|it| self.settings.is_evicted(&it)));
+            let evicted = files.find(|it| {
+                it.upload(name)
+                    .is_some_and(|it| self.settings.is_evicted(&it))
+            });
             if let Some(file) = evicted {
                 return Err(Refusal::Conflict(format!(
                     "'{name}' can't return to that version: the upload of '{}' was removed when the server's disk \

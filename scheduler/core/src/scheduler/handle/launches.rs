@@ -203,8 +203,8 @@ impl<'a> Launcher<'a> {
         } else {
             room.launch(task_info(&parts, allotment.resources));
         }
-        if revision.spec.is_member() {
-            self.give_address(name, &instance, turn.now);
+        for group in revision.spec.networks(name) {
+            self.give_address(&group, &instance, turn.now);
         }
         self.store.drop_inherited_routes(&instance);
         let instance = self.store.add_task(name, instance, turn.now);
@@ -273,9 +273,9 @@ impl<'a> Launcher<'a> {
         Some(id)
     }
 
-    /// Adds a task to the list of its private network. Its container waits on the agent until that list arrives.
-    fn give_address(&mut self, name: &Name, instance: &Instance, now: Timestamp) -> Option<()> {
-        let network = self.store.networks_mut().get_mut(&name.group()?)?;
+    /// Adds a task to the list of a group's network. Its container waits on the agent until that list arrives.
+    fn give_address(&mut self, group: &Name, instance: &Instance, now: Timestamp) -> Option<()> {
+        let network = self.store.networks_mut().get_mut(group)?;
         let (machine, key) = (self.routers.check_launch(Some(network), &instance.agent)).ok()?;
         network.add_member(&instance.task_id, machine, key, now);
         Some(())
@@ -324,7 +324,7 @@ impl<'a> Launcher<'a> {
     }
 }
 
-/// Checks that an agent can put a task into its private network, and that its proxy listens on all ports of the other
+/// Checks that an agent can put a task into its private networks, and that its proxy listens on all ports of the other
 /// services that the task uses.
 pub(super) fn check_reach(
     store: &Store,
@@ -333,9 +333,8 @@ pub(super) fn check_reach(
     spec: &Spec,
     agent: &Agent,
 ) -> Result<(), Shortage> {
-    if spec.is_member() {
-        let network = name.group().and_then(|it| store.networks.get(&it));
-        routers.check_launch(network, agent)?;
+    for group in spec.networks(name) {
+        routers.check_launch(store.networks.get(&group), agent)?;
     }
     for used in spec.proxied_uses(name) {
         let ports = &store.workload(used).ok_or(Shortage::Proxy)?.used_ports;

@@ -115,13 +115,22 @@ impl NetworkHandler<'_> {
 
     fn update(&mut self, group: &Name, mut network: GroupNetwork, now: Timestamp) {
         let mut contents = Contents::default();
-        for member in self.store.members_of(group) {
-            let tasks = member.member_tasks().map(|it| it.task_id.clone());
+        network.guest_names = self.guest_names(group, &network);
+        for member in self.store.all_in_network(group) {
+            let tasks = member.tasks_in(group).map(|it| it.task_id.clone());
             contents.tasks.extend(tasks);
-            for name in host_names(member) {
-                let backends = self.routers.backends(&member.name).cloned();
-                contents.names.entry(name).or_default().extend(backends);
-            }
+        }
+        let firm = self.store.all_in_network(group).flat_map(|member| {
+            let names = firm_names(member, group).into_iter();
+            names.map(|it| (it, &member.name))
+        });
+        let short = network
+            .guest_names
+            .iter()
+            .map(|(name, guest)| (name.clone(), guest));
+        for (name, owner) in firm.chain(short) {
+            let backends = self.routers.backends(owner, group).cloned();
+            contents.names.entry(name).or_default().extend(backends);
         }
         self.add_unknown(&mut network, &mut contents, now);
         if contents.names.is_empty() && contents.tasks.is_empty() {
@@ -142,9 +151,29 @@ impl NetworkHandler<'_> {
         self.store.put_network(group, network);
     }
 
+    /// Returns the guest that gets each short name. A name goes to the first guest that wants it, unless it is the firm
+    /// name of another service. So a guest takes no connection from a service that is there.
+    fn guest_names(&self, group: &Name, network: &GroupNetwork) -> BTreeMap<HostName, Name> {
+        let mut names = BTreeMap::new();
+        for guest in self.store.guests_of(group) {
+            for name in host_names(guest) {
+                if !names.contains_key(&name) || network.guest_names.get(&name) == Some(&guest.name)
+                {
+                    names.insert(name, guest.name.clone());
+                }
+            }
+        }
+        if !names.is_empty() {
+            let all = self.store.all_in_network(group);
+            all.flat_map(|it| firm_names(it, group))
+                .for_each(|it| _ = names.remove(&it));
+        }
+        names
+    }
+
     /// Returns a new network for a group with members. It continues one that a lost state has left on the agents.
     fn create(&self, group: &Name, now: Timestamp) -> Option<GroupNetwork> {
-        self.store.members_of(group).next()?;
+        self.store.all_in_network(group).next()?;
         let name = group.network_name().ok()?;
         let held: Vec<_> = self.routers.held_lists(&name).collect();
         let mut network = GroupNetwork::new(self.subnet, self.free_port(group)?);
@@ -254,8 +283,8 @@ impl NetworkHandler<'_> {
             .map(|it| (it, self.agents.active(&it.id).is_some()));
         let instances = self
             .store
-            .members_of(group)
-            .flat_map(Workload::member_tasks);
+            .all_in_network(group)
+            .flat_map(|it| it.tasks_in(group));
         let of_known = instances.map(|it| (&it.agent, it.phase != Phase::Unreachable));
         let mut agents = BTreeMap::<_, RouterAgent>::new();
         for (agent, is_reachable) in of_unknown.chain(of_known) {
@@ -278,15 +307,24 @@ impl NetworkHandler<'_> {
     /// Returns a host name or a task of the group that its list lacks.
     fn without_address(&self, group: &Name, network: &GroupNetwork) -> Option<NetworkFault> {
         let lacks = |member: &Workload| {
-            let mut names = host_names(member).into_iter();
+            let mut names = firm_names(member, group).into_iter();
             let name = names.find(|it| !network.list.services.contains_key(it));
             let task = member
-                .member_tasks()
+                .tasks_in(group)
                 .find(|it| network.address_of(it).is_none());
             (name.map(|it| it.to_string())).or(task.map(|it| it.task_id.to_string()))
         };
-        let lost = self.store.members_of(group).find_map(lacks);
+        let lost = self.store.all_in_network(group).find_map(lacks);
         lost.map(NetworkFault::NoAddress)
+    }
+}
+
+/// Returns the names that no guest can take from a workload in a group's network.
+fn firm_names(member: &Workload, group: &Name) -> BTreeSet<HostName> {
+    if member.name.group().as_ref() == Some(group) {
+        host_names(member)
+    } else {
+        member.name.host_name_in(group).into_iter().collect()
     }
 }
 

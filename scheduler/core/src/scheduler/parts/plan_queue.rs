@@ -55,6 +55,11 @@ impl PlanQueue {
             .extend(near.filter(|it| it.is_within(group)).cloned());
     }
 
+    pub(crate) fn add_cluster_watchers_among<'a>(&mut self, names: impl Iterator<Item = &'a Name>) {
+        let watchers = names.filter(|it| self.cluster_watchers.contains(*it));
+        self.due.extend(watchers.cloned());
+    }
+
     pub(crate) fn add_dependents_of(&mut self, name: &Name) {
         let dependents = self.dependents.remove(name);
         self.due.extend(dependents.unwrap_or_default());

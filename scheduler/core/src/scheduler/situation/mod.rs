@@ -49,7 +49,10 @@ pub(super) fn gather<'a>(
             Owner::Group(_) => None,
         });
     let used = store.used_ports(store.used_by(name));
-    let group = workload.is_member().then(|| name.group()).flatten();
+    let network = |group: Name| {
+        let facts = routers.facts(&group, store.networks.get(&group)?)?;
+        Some((group, facts))
+    };
     let (pinning, mut successors) = (
         pinning::gather(store, agents, workload, obstacle),
         fit.successors(),
@@ -76,7 +79,11 @@ pub(super) fn gather<'a>(
             owners: ports.owners(),
             used: used.map(|it| it.number).collect(),
         },
-        network: group.and_then(|it| routers.facts(&it, store.networks.get(&it)?)),
+        networks: workload
+            .networks()
+            .into_iter()
+            .filter_map(network)
+            .collect(),
         launch_timeout: settings.config().launch_timeout,
         resumed: session.resumed(),
         uptime: session.is_subscribed().then_some(&store.uptime),

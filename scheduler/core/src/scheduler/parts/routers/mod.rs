@@ -35,8 +35,8 @@ pub(crate) struct Routers {
     /// By the addresses of the agents' daemons, which keep their lists also under a new ID.
     links: BTreeMap<SocketAddr, Link>,
     networks: BTreeMap<Name, Routed>,
-    /// The tasks that get the new connections of each member, by its latest plan.
-    backends: BTreeMap<Name, BTreeSet<TaskId>>,
+    /// The tasks that get the new connections of each member in each of its networks, by its latest plan.
+    backends: BTreeMap<Name, BTreeMap<Name, BTreeSet<TaskId>>>,
     /// The members whose plans depend on agents.
     watchers: BTreeSet<Name>,
     /// The groups whose lists or faults may be out of date.
@@ -67,19 +67,22 @@ pub(crate) struct RouterAgent {
 impl Routers {
     /// Records the plan of a workload that is a member of its group's network, or has been one.
     pub(crate) fn set_plan(&mut self, name: &Name, plan: &Plan) {
-        let before = match plan.backends.clone() {
-            Some(tasks) => self.backends.insert(name.clone(), tasks),
-            None => self.backends.remove(name),
-        };
-        if before.is_some() || plan.backends.is_some() {
-            self.stale.extend(name.group());
-            let watches = plan.backends.is_some() && plan.watches_cluster;
-            set_member(&mut self.watchers, name, watches);
+        let before = self.backends.remove(name).unwrap_or_default();
+        (self.stale).extend(before.into_keys().chain(plan.backends.keys().cloned()));
+        let is_member = !plan.backends.is_empty();
+        set_member(&mut self.watchers, name, is_member && plan.watches_cluster);
+        if is_member {
+            self.backends.insert(name.clone(), plan.backends.clone());
         }
     }
 
-    pub(crate) fn backends(&self, name: &Name) -> impl Iterator<Item = &TaskId> + use<'_> {
-        self.backends.get(name).into_iter().flatten()
+    pub(crate) fn backends(
+        &self,
+        name: &Name,
+        group: &Name,
+    ) -> impl Iterator<Item = &TaskId> + use<'_> {
+        let tasks = self.backends.get(name).and_then(|it| it.get(group));
+        tasks.into_iter().flatten()
     }
 
     /// Returns whether a member waits for something, so that the agents' abilities matter.

@@ -17,6 +17,10 @@ pub(super) struct References {
     used: BTreeMap<Name, BTreeSet<Name>>,
     /// The workloads that use each service.
     users: BTreeMap<Name, BTreeSet<Name>>,
+    /// The further networks of each workload, in the same versions.
+    joined: BTreeMap<Name, BTreeSet<Name>>,
+    /// The workloads of other groups in each group's network.
+    guests: BTreeMap<Name, BTreeSet<Name>>,
     /// The jobs that have, or once had, each job as their parent.
     children: BTreeMap<Name, BTreeSet<Name>>,
     service_ports: BTreeMap<u16, Name>,
@@ -62,6 +66,17 @@ impl Store {
     pub(crate) fn members_of(&self, group: &Name) -> impl Iterator<Item = &Workload> {
         let all = within(&self.state.workloads, group, group).map(|(_, it)| &**it);
         all.filter(move |it| it.is_member() && it.name.group().as_ref() == Some(group))
+    }
+
+    /// Iterates over the workloads of other groups that join a group's network.
+    pub(crate) fn guests_of(&self, group: &Name) -> impl Iterator<Item = &Workload> + use<'_> {
+        let names = self.references.guests.get(group).into_iter().flatten();
+        names.filter_map(|it| Some(&**self.state.workloads.get(it)?))
+    }
+
+    /// Iterates over the members and the guests of a group's network.
+    pub(crate) fn all_in_network(&self, group: &Name) -> impl Iterator<Item = &Workload> {
+        self.members_of(group).chain(self.guests_of(group))
     }
 
     /// Iterates over the jobs that have this one as a parent.
@@ -145,19 +160,36 @@ impl Store {
             workload.is_some_and(|it| it.gates.image.is_some() && it.deployment.is_some());
         set_member(&mut index.awaiting_images, name, awaits_image);
         let used = workload.map(|it| used_services(it)).unwrap_or_default();
-        let before = index.used.remove(name).unwrap_or_default();
-        for service in used.symmetric_difference(&before) {
-            let users = index.users.entry(service.clone()).or_default();
-            set_member(users, name, used.contains(service));
-            if users.is_empty() {
-                index.users.remove(service);
-            }
-            self.changes.insert(Changed::Workload(service.clone()));
-        }
-        if !used.is_empty() {
-            index.used.insert(name.clone(), used);
+        let changed = set_references(&mut index.used, &mut index.users, name, used);
+        (self.changes).extend(changed.into_iter().map(Changed::Workload));
+        let specs = workload.iter().flat_map(|it| it.live_specs());
+        let joined = specs
+            .flat_map(|it| it.further_networks())
+            .cloned()
+            .collect();
+        set_references(&mut index.joined, &mut index.guests, name, joined);
+    }
+}
+
+/// Sets the names that a workload refers to, in an index and in its reverse. Returns those that it has gained or lost.
+fn set_references(
+    targets: &mut BTreeMap<Name, BTreeSet<Name>>,
+    referrers: &mut BTreeMap<Name, BTreeSet<Name>>,
+    name: &Name,
+    new: BTreeSet<Name>,
+) -> BTreeSet<Name> {
+    let changed = &new ^ &targets.remove(name).unwrap_or_default();
+    for target in &changed {
+        let others = referrers.entry(target.clone()).or_default();
+        set_member(others, name, new.contains(target));
+        if others.is_empty() {
+            referrers.remove(target);
         }
     }
+    if !new.is_empty() {
+        targets.insert(name.clone(), new);
+    }
+    changed
 }
 
 fn used_services(workload: &Workload) -> BTreeSet<Name> {
