@@ -1,4 +1,4 @@
-//! Images of this machine's PostgreSQL, nginx and Redis. They start as the official ones do: as root, which prepares the
+//! Images of this machine's servers. They start as the official ones do: as root, which may prepare the
 //! folders and then becomes the image's own user.
 
 use std::fs;
@@ -110,4 +110,25 @@ pub fn client(script: &str) -> TestImage {
         "app",
         script,
     )
+}
+
+/// Returns Caddy with its certificates in `/data`. It trusts the authority in this PEM text.
+pub fn caddy(authority: &str) -> TestImage {
+    let files =
+        Layer::programs(&["/usr/bin/caddy"]).file("etc/ssl/certs/ca-certificates.crt", authority);
+    let script =
+        "XDG_DATA_HOME=/data XDG_CONFIG_HOME=/tmp exec caddy run --config /etc/caddy/Caddyfile";
+    image(files.folder("data"), "caddy", script)
+}
+
+/// Returns Alertmanager, with a configuration that sends nothing.
+pub fn alertmanager() -> TestImage {
+    let files = Layer::programs(&["/usr/bin/prometheus-alertmanager"])
+        .copy(Path::new("/usr/share/prometheus/alertmanager"))
+        .file(
+            "etc/alertmanager.yml",
+            "{route: {receiver: none}, receivers: [{name: none}]}",
+        );
+    let script = "exec prometheus-alertmanager --config.file=/etc/alertmanager.yml --storage.path=/tmp \"$@\"";
+    image(files, "alertmanager", script)
 }

@@ -245,7 +245,10 @@ impl AgentMachine {
         let mut options = agent::Options::read(&flags, |_| None, &agent::Machine::default())?;
         options.core.command_executor = Ok(PathBuf::from("/sim/mesos-executor"));
         options.core.boot_id.clone_from(&self.boot_id);
-        let site = scene.site.as_ref().filter(|it| it.plan.has_networks());
+        let site = scene
+            .site
+            .as_ref()
+            .filter(|it| it.plan.has_networks() || it.plan.has_limits);
         if site.is_some() || scene.site.iter().any(|it| it.plan.has_images) {
             options.core.missing_abilities.clear();
         }

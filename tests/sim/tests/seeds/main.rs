@@ -13,6 +13,7 @@ mod hosts;
 mod kit;
 mod known_failures;
 mod ledger;
+mod networks_of_agent;
 mod observer;
 mod operations;
 mod operator;

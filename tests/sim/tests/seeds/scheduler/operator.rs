@@ -392,6 +392,8 @@ impl Operator {
             Err((409, _)) => {}
             // The service that it uses was removed, or its first deployment was undone.
             Err((422, body)) if body["details"][0]["path"] == "/(0)/uses" => {}
+            // The same can happen to the service whose network it joins.
+            Err((422, body)) if body.to_string().contains("which does not exist. A network") => {}
             Err((422, body))
                 if body.to_string().contains("`mesos volumes move ")
                     && self.has_lost_an_agent() => {}

@@ -585,6 +585,7 @@ fn service(form: Form, layout: Layout, checks: Checks) -> Service {
         protocol: scheduler_core::proxy::Protocol::Tcp,
         uses: false,
         is_private: false,
+        front: None,
     }
 }
 

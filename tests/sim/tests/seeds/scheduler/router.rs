@@ -1,10 +1,15 @@
-//! An agent's actor for private networks. It takes its lists as the real one does, and tells them to the rules in place
-//! of routing packets.
+//! The machine under an agent's real actor for private networks. It tells its lists to the rules in place of routing
+//! packets. Simulated containers don't join: `networks_of_agent` has the seeds for that.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::future::ready;
+use std::net::IpAddr;
+use std::sync::Arc;
 
-use group_network::{GroupName, GroupReport, List, PublicKey, Report, Update};
-use runtime::{Actor, Context, Declaration, Node, Pid, Placement};
+use agent_network::{Call, Member, Names, NetworkId, Routers, Stored, Survey};
+use group_network::{List, PublicKey, Subnet};
+use runtime::Node;
 
 use super::facts::Fact;
 use super::site::Site;
@@ -12,63 +17,74 @@ use crate::events::Event;
 use crate::hosts::Scene;
 use crate::observer::Observer;
 
-/// Number of versions that one process of an agent may use.
-const VERSIONS_PER_LIFE: u64 = 1_000_000;
-
 /// The lists on an agent's disk.
-pub type Lists = BTreeMap<GroupName, List>;
+pub type Lists = BTreeMap<NetworkId, List>;
 
-struct Router {
+struct Machine {
     agent: usize,
-    version: u64,
     key: PublicKey,
     site: Site,
     observer: Observer,
 }
 
-/// Starts the actor on the node of agent number `agent`. Each `life` has other versions and another key.
+/// Starts the actor on the node of agent number `agent`. Each `life` has another key.
 pub fn start(agent: usize, life: u64, node: &Node, site: &Site, scene: &Scene) {
-    let router = Router {
+    let machine = Machine {
         agent,
-        version: life * VERSIONS_PER_LIFE,
         key: format!("{life:042}A=").parse().expect("this is a key"),
         site: site.clone(),
         observer: scene.observer.clone(),
     };
-    node.spawn(group_network::ACTOR, router, Placement::Here)
-        .expect("simulated agents have no such actor");
+    agent_network::start(Arc::new(machine), node).expect("simulated agents have no such actor");
 }
 
-impl Router {
-    fn update(&mut self, from: &Pid, update: Update, context: &mut Context<'_, Self>) {
-        let is_accepted = update.based_on == self.version;
-        for (group, list) in update.changes.into_iter().filter(|_| is_accepted) {
-            self.version += 1;
-            self.site.store_list(self.agent, &group, list.clone());
-            let listed = Fact::Listed(self.agent, group, list);
-            self.observer.note(Event::Fact(listed));
-        }
-        let describe = |list| GroupReport {
-            list: update.wants_lists.then_some(list),
-            ..GroupReport::default()
-        };
-        let lists = self.site.lists(self.agent).into_iter();
-        let report = Report {
-            id: update.id,
-            is_accepted,
-            version: self.version,
-            obstacle: None,
-            key: Ok(self.key.clone()),
-            groups: lists.map(|(group, list)| (group, describe(list))).collect(),
-        };
-        context.send(from, report);
+impl fmt::Debug for Machine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the machine of agent {}", self.agent)
     }
 }
 
-impl Actor for Router {
-    const KIND: &'static str = "router";
+impl Routers for Machine {
+    fn restore(&self) -> Result<Stored, String> {
+        Ok(Stored {
+            lists: self.site.lists(self.agent).into_iter().collect(),
+            members: Vec::new(),
+        })
+    }
 
-    fn declare(declaration: &mut Declaration<Self>) {
-        declaration.on("Lists of private networks.", Self::update);
+    fn survey(&self, _: Subnet) -> Call<Survey> {
+        let (obstacle, key) = (None, Ok(self.key.clone()));
+        Box::pin(ready(Ok(Survey { obstacle, key })))
+    }
+
+    fn store(&self, id: &NetworkId, list: Option<Arc<List>>) -> Call {
+        let list = list.map(Arc::unwrap_or_clone);
+        // A new agent stores the lists again that it has read.
+        if self.site.lists(self.agent).get(id) != list.as_ref() {
+            self.site.store_list(self.agent, id, list.clone());
+            let listed = Fact::Listed(self.agent, id.group.clone(), list);
+            self.observer.note(Event::Fact(listed));
+        }
+        Box::pin(ready(Ok(())))
+    }
+
+    fn name(&self, _: &Member, _: Names) -> Call {
+        unreachable!("there are no members")
+    }
+
+    fn link(&self, _: &NetworkId, _: &Member, _: Arc<List>) -> Call {
+        unreachable!("there are no members")
+    }
+
+    fn unlink(&self, _: &NetworkId, _: &Member) -> Call {
+        unreachable!("there are no members")
+    }
+
+    fn route(&self, _: &NetworkId, _: Arc<List>) -> Call<BTreeSet<IpAddr>> {
+        unreachable!("there are no members")
+    }
+
+    fn answer_probes(&self, _: IpAddr) -> Call {
+        Box::pin(ready(Ok(())))
     }
 }

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use group_network::{GroupName, List};
+use agent_network::NetworkId;
+use group_network::List;
 use model::ids::TaskId;
 use runtime::Node;
 use scheduler_core::backend::Backend;
@@ -152,11 +153,11 @@ impl Site {
         self.shared().lists.get(&agent).cloned().unwrap_or_default()
     }
 
-    pub fn store_list(&self, agent: usize, group: &GroupName, list: Option<List>) {
+    pub fn store_list(&self, agent: usize, id: &NetworkId, list: Option<List>) {
         let mut shared = self.shared();
         let lists = shared.lists.entry(agent).or_default();
-        lists.remove(group);
-        lists.extend(list.map(|it| (group.clone(), it)));
+        lists.remove(id);
+        lists.extend(list.map(|it| (id.clone(), it)));
     }
 
     pub fn add_scheduler(&self, number: usize, backend: Arc<dyn Backend>) -> Presence {

@@ -47,6 +47,8 @@ pub struct Service {
     /// Whether it is in its group's private network.
     /// It then publishes only on loopback.
     pub is_private: bool,
+    /// The number of a service whose network it joins as a guest.
+    pub front: Option<usize>,
 }
 
 /// The number on which a service publishes its port.
@@ -269,6 +271,9 @@ impl Service {
         if self.is_private {
             it["private_network"] = json!(true);
             it["ports"] = json!([{"container": 80}]);
+        }
+        if let Some(front) = self.front {
+            it["networks"] = json!([group(front)]);
         }
         if let Some(port) = self.published(settings.program) {
             let mut entry = json!({"publish": port.number});

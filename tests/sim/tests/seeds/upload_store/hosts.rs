@@ -1,18 +1,21 @@
-//! The processes: servers with the real store, and an agent with the real download.
+//! The processes: servers with the real store, and an agent with the real actor for downloads.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use agent::upload_downloads::{self, Cache, UploadDownloads};
+use futures_util::future::{join, join_all};
 use model::Role;
 use model::uploads::Upload;
-use runtime::{Node, NodeConfig, Placement, World};
+use runtime::{Actor, Declaration, Node, NodeConfig, Placement, World};
 use scheduler::server::uploads::{Named, Put, Readers, Settings, UploadStore};
 use simulator::parts::{EPOCH, node_config};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
-use uploads::{STORE, download};
+use uploads::{FindStores, STORE, Stores};
 
 use super::disk::{MemoryDisk, part_of};
 
@@ -109,24 +112,67 @@ pub async fn run_server(
     }
 }
 
+/// A cache that keeps nothing.
+struct NoCache;
+
+impl Cache for NoCache {
+    type Archive = Vec<u8>;
+    type Partial = Vec<u8>;
+
+    fn open(&self, _: &str, _: u64) -> Option<Vec<u8>> {
+        None
+    }
+
+    fn create(&self) -> io::Result<Vec<u8>> {
+        Ok(Vec::new())
+    }
+
+    fn insert(&self, _: &str, download: Vec<u8>) -> io::Result<Vec<u8>> {
+        Ok(download)
+    }
+}
+
+/// Names the servers that the agent may ask.
+struct Master(Script);
+
+impl Actor for Master {
+    const KIND: &'static str = "master";
+
+    fn declare(declaration: &mut Declaration<Self>) {
+        declaration.on(
+            "A request for the stores.",
+            |master, from, FindStores, context| {
+                let servers = master.0.orders().fetching.last().cloned();
+                let servers = servers.into_iter().flat_map(|it| it.1);
+                context.send(from, Stores(servers.map(address).collect()));
+            },
+        );
+    }
+}
+
+/// Asks for all uploads at once, each for two containers.
 pub async fn run_agent(script: Script, life: u64) -> turmoil::Result {
     let node = Node::start(config(AGENT, life)).await?;
+    node.spawn(Master::KIND, Master(script.clone()), Placement::Here)?;
+    let master = node.pid(Master::KIND);
+    let downloads = UploadDownloads::new(NoCache, move || Some(master.clone()));
+    node.spawn(upload_downloads::ACTOR, downloads, Placement::Here)?;
     loop {
         sleep(TICK).await;
-        let Some((upload, servers)) = script.orders().fetching.last().cloned() else {
-            continue;
-        };
-        for number in servers {
-            let mut content = Vec::new();
-            if download(&node, address(number), &upload, &Role::any(), &mut content)
-                .await
-                .is_ok()
-            {
-                if content != script.orders().named[&upload] {
+        let wanted = Vec::from_iter(script.orders().fetching.iter().map(|it| it.0.clone()));
+        let open =
+            |it: &Upload| upload_downloads::open::<NoCache>(node.clone(), it.clone(), Role::any());
+        let opened = join_all(wanted.iter().map(|it| join(open(it), open(it)))).await;
+        for (upload, (first, second)) in wanted.iter().zip(opened) {
+            let mut orders = script.orders();
+            if first != second {
+                return Err("two containers have got different results".into());
+            }
+            if let Ok(content) = first {
+                if content != orders.named[upload] {
                     return Err("the agent has accepted wrong bytes".into());
                 }
-                script.orders().fetching.pop();
-                break;
+                orders.fetching.retain(|it| it.0 != *upload);
             }
         }
     }

@@ -6,6 +6,7 @@ mod detached_batch;
 mod fair_teams;
 mod firewalls;
 mod fixture;
+mod fronts;
 mod full_disks;
 mod identity;
 mod month;

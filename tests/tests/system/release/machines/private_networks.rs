@@ -154,6 +154,7 @@ fn databases_are_closed(machines: &Machines) {
     for (team, _) in TEAMS {
         let list = format!(
             r"(mesos exec {team}/db -- ip -4 address | grep -Po 'inet \K(?!127)[\d.]+'
+               mesos exec {team}/db -- ip route show table local | grep -Po '^local \K10\.[\d.]+'
                mesos exec {team}/app -- grep -w db /etc/hosts | grep -Po '^172\.29[\d.]+')"
         );
         let own = server.wait_until(&as_member(team, &list));

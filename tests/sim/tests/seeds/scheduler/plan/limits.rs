@@ -27,6 +27,7 @@ impl Plan {
             ..Self::with_group_volumes(seed)
         };
         let limited = service(Form::Short, Layout::Anywhere, Checks::None);
+        plan.workloads.truncate(LIMITED);
         plan.workloads.push(Workload::Service(limited));
         plan.cluster.master.team_shares = true;
         plan.cluster.quiet_from *= 2;

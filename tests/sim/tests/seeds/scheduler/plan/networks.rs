@@ -37,7 +37,23 @@ impl Plan {
             plan.add_restore(rng);
         }
         plan.cluster.faults.sort_by_key(|fault| fault.at);
+        if seed % 2 == 1 {
+            plan.add_guests();
+        }
         plan
+    }
+
+    /// Lets all members join the network of the first.
+    fn add_guests(&mut self) {
+        let mut front = None;
+        for (number, workload) in self.workloads.iter_mut().enumerate() {
+            if let Workload::Service(service) = workload
+                && service.is_private
+            {
+                service.front = front;
+                front = front.or(Some(number));
+            }
+        }
     }
 
     pub fn has_networks(&self) -> bool {

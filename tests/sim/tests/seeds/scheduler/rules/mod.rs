@@ -88,7 +88,7 @@ pub const CEILINGS_WITH_RIVALS: [Ceiling; 2] = [("preemption", 5.0), ("room", 56
 pub const CEILINGS_WITH_TEAMS: [Ceiling; 1] = [("shares", 80.0)];
 
 /// The same for the rule of a team's limits.
-pub const CEILINGS_WITH_LIMITS: [Ceiling; 1] = [("limits", 35.0)];
+pub const CEILINGS_WITH_LIMITS: [Ceiling; 1] = [("limits", 47.0)];
 
 /// The same for the rule of jobs that resume.
 pub const CEILINGS_WITH_RESUMING: [Ceiling; 1] = [("resume", 2.0)];

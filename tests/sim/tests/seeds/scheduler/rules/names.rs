@@ -1,5 +1,6 @@
 //! A name in a private network keeps its address, and leads to an instance if one can answer. The rule reads the
-//! agents' lists in place of clients: each task of a service stands for one on its agent.
+//! agents' lists in place of clients: each task of a service stands for one on its agent, and so does each task of
+//! the front whose network it joins.
 //!
 //! A list goes only to the agents of its group. A task keeps its address and its place in the lists until it ends, also
 //! through a restore. The scheduler never stops the last instance that an agent knows.
@@ -38,6 +39,15 @@ fn is_member(task: &Task, truth: &Truth) -> bool {
         .is_some_and(|it| it.is_private)
 }
 
+/// Iterates over the tasks that connect to a workload's name.
+fn clients_of(workload: usize, truth: &Truth) -> impl Iterator<Item = &Task> {
+    let front = truth.service(workload).and_then(|it| it.front);
+    [workload]
+        .into_iter()
+        .chain(front)
+        .flat_map(|it| truth.tasks_of(it))
+}
+
 fn address_in(list: &List, task: &Task) -> Option<Ipv4Addr> {
     list.address_of(&task.launch.task.as_str().into())
 }
@@ -51,7 +61,7 @@ impl Names {
     }
 
     fn leads_to(&self, client: &Task, task: &Task) -> bool {
-        let list = self.lists.get(&(client.launch.agent, task.workload()));
+        let list = self.lists.get(&(client.launch.agent, client.workload()));
         list.is_some_and(|list| {
             let mut instances = list.services.values().flat_map(|it| &it.instances);
             let own = address_in(list, task);
@@ -178,7 +188,7 @@ impl Names {
         };
         let others =
             || (truth.tasks_of(workload)).filter(|it| it.launch.task != victim.launch.task);
-        let mut clients = truth.tasks_of(workload).filter(|it| it.runs());
+        let mut clients = clients_of(workload, truth).filter(|it| it.runs());
         let client = clients
             .find(|it| self.leads_to(it, victim) && self.fails(it, others(), excuse, truth))?;
         let (task, agent) = (&victim.launch.task, client.launch.agent);
@@ -208,7 +218,7 @@ impl Rule for Names {
         let members = truth.tasks.values().filter(|it| is_member(it, truth));
         for task in members.filter(|it| it.serves()) {
             let all = || truth.tasks_of(task.workload());
-            for client in all().filter(|it| it.runs()) {
+            for client in clients_of(task.workload(), truth).filter(|it| it.runs()) {
                 let is_known = task.serves_from < Some(horizon) && client.started < Some(horizon);
                 let excuse = if self.never_joined(task, truth) || self.never_joined(client, truth) {
                     (true, NEVER_JOINED)
@@ -246,8 +256,8 @@ impl Rule for Names {
                 &task.launch.task,
                 report.statuses[task.workload()].as_ref()?,
             );
-            let mut clients = truth.tasks_of(task.workload()).filter(|it| it.serves());
-            let has_unlisted = (truth.tasks_of(task.workload()))
+            let mut clients = clients_of(task.workload(), truth).filter(|it| it.serves());
+            let has_unlisted = clients_of(task.workload(), truth)
                 .any(|it| it.runs() && self.never_joined(it, truth));
             let excuses = [
                 (expectation.despite.is_some(), LASTING_TROUBLE),

@@ -240,6 +240,81 @@ fn groups_on_one_machine_reach_only_their_own_services_also_without_the_agent() 
     leftovers::wait_for_none(|| site.leftovers(0));
 }
 
+#[test]
+fn a_guest_has_two_networks_with_the_same_addresses_and_its_resolver_heals() {
+    let networks = Networks::create();
+    networks.add_bridge("out", 1);
+    let dns = r#"--default_container_dns={"mesos": [{"network_mode": "CNI", "dns": {"nameservers": ["127.0.0.53", "127.0.0.54"]}}]}"#;
+    let mut site = start(&[0], &[&networks.flags()[..], &[dns.to_owned()]].concat());
+    let shop = [("web", 0, 11), ("db", 0, 12)];
+    site.send(
+        "shop",
+        &site.list(61001, &[("db", 2, &[12]), ("web", 3, &[11])], &shop),
+    );
+    let front = [("caddy", 0, 11), ("web", 0, 12)];
+    site.send(
+        "front",
+        &site.list(61002, &[("caddy", 2, &[11]), ("web", 3, &[12])], &front),
+    );
+    let (out, mut own) = (json!({"name": "out"}), in_group("shop"));
+    let db = site.launch(0, "db", &[out.clone(), own.clone()]);
+    let caddy = site.launch(0, "caddy", &[out.clone(), in_group("front")]);
+    let labels = own["labels"]["labels"].as_array_mut().unwrap();
+    labels.push(json!({"key": "own_name", "value": "store"}));
+    let web = site.launch(0, "web", &[out, own, in_group("front")]);
+    for (task, letter) in [(&db, b'd'), (&caddy, b'c'), (&web, b'w')] {
+        serve(task, letter);
+    }
+
+    let in_front = Ipv4Addr::new(10, 233, 0, 2);
+    assert_eq!(
+        web.run("getent hosts store db caddy | tr -s ' '; ip -4 -brief address | tr -s ' ' | cut -d' ' -f3"),
+        "10.232.0.11 store\n10.232.0.2 db\n10.233.0.2 caddy\n127.0.0.1/8\n10.232.0.11/16\n10.233.0.12/16\n"
+    );
+    assert_eq!(
+        [letter(&web, 2), letter(&caddy, 3), letter(&db, 3)],
+        [Ok(b'd'), Ok(b'w'), Ok(b'w')]
+    );
+    let (answer, mut stream) = connect(&web.namespace(), (in_front, PORT)).unwrap();
+    echo(&mut stream).unwrap();
+    assert_eq!(
+        [answer],
+        *exchange(&udp_socket(&web), (in_front, PORT), &[0; 8000])
+    );
+    assert_eq!(answer, b'c');
+    assert!(lookup(&web, "tasks.caddy").contains("10.233.0.11"));
+    assert!(lookup(&web, "tasks.db").contains("10.232.0.12"));
+
+    // The first server answers only after the resolver has gone on to the second.
+    let host = site.host(0).namespace_file();
+    let [slow, silent] = [53, 54].map(|it| {
+        within(&host, || {
+            UdpSocket::bind(format!("127.0.0.{it}:53")).unwrap()
+        })
+    });
+    thread::spawn(move || {
+        let mut message = [0; 512];
+        let (length, from) = slow.recv_from(&mut message).unwrap();
+        silent.recv(&mut [0]).unwrap();
+        message[2..4].copy_from_slice(&[0x81, 0x83]);
+        slow.send_to(&message[..length], from).unwrap();
+    });
+    assert!(lookup(&web, "elsewhere").contains("NXDOMAIN"));
+
+    site.run(0, "for it in /run/mesos-networks/*/*/resolver.pid; do kill -STOP $(grep -o '[0-9]*' $it | head -n 1); done");
+    wait_until("the resolver is replaced", || {
+        lookup(&web, "store").contains("10.232.0.11")
+    });
+    for task in ["web", "db", "caddy"] {
+        site.kill(task);
+    }
+    leftovers::wait_for_none(|| site.leftovers(0));
+    site.wait_for_containers(0, 0);
+    wait_until("the bridge's rules are gone", || {
+        !site.run(0, "iptables-save -t nat").contains("10.77.1.")
+    });
+}
+
 /// Uses the kernel's WireGuard if there is one. `packages::one_machine` repeats it in a virtual machine that has it.
 #[test]
 fn a_tunnel_joins_two_machines_and_returns_after_a_power_cut() {
