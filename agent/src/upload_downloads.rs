@@ -9,6 +9,7 @@ use std::time::Duration;
 use model::Role;
 use model::uploads::Upload;
 use rand::seq::SliceRandom as _;
+use runtime::metrics::Counter;
 use runtime::{Actor, Context, Declaration, Instant, LocalMessage, Node, Pid};
 use tokio::sync::oneshot;
 use uploads::{DownloadError, FindStores, READ_TIMEOUT, ReadRefusal, Stores, download};
@@ -74,6 +75,7 @@ pub struct UploadDownloads<C: Cache> {
     queued: VecDeque<Download>,
     /// The number of those that read.
     reading: usize,
+    downloaded: Counter,
 }
 
 /// The progress of one download. It goes round the stores, while servers restart or copy the upload.
@@ -109,6 +111,7 @@ impl<C: Cache> UploadDownloads<C> {
             waiting: BTreeMap::new(),
             queued: VecDeque::new(),
             reading: 0,
+            downloaded: Counter::default(),
         }
     }
 
@@ -195,7 +198,7 @@ impl<C: Cache> UploadDownloads<C> {
                     actor.reading -= 1;
                     match read.and_then(|it| Ok(actor.cache.insert(&next.name, it)?)) {
                         Ok(archive) => {
-                            context.metrics().counter(DOWNLOADED).increment();
+                            actor.downloaded.increment();
                             actor.finish(&next.name, &Ok(archive));
                         }
                         Err(error @ DownloadError::Write(_)) => {
@@ -228,7 +231,7 @@ impl<C: Cache> Actor for UploadDownloads<C> {
     }
 
     fn initialize(&mut self, context: &mut Context<'_, Self>) {
-        context.metrics().counter(DOWNLOADED);
+        self.downloaded = context.metrics().counter(DOWNLOADED);
     }
 }
 

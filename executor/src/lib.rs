@@ -6,8 +6,11 @@
 //! connects them to the agent and to a [`machine`], the interface to the place where a task runs. [`processes`],
 //! the crate `docker-executor` and, for the tasks of a group, `nested` implement it.
 
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
+
 pub mod actor;
 pub mod check;
+#[allow(clippy::disallowed_methods)]
 mod children;
 pub mod command;
 pub mod core;
@@ -16,7 +19,9 @@ mod first_process;
 mod folder;
 pub mod group;
 pub mod machine;
+#[allow(clippy::disallowed_methods)]
 mod nested;
+#[allow(clippy::disallowed_methods)]
 pub mod network_probe;
 mod output;
 pub mod process_tree;

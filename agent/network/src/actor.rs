@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use group_network::{ACTOR, GroupName, Obstacle, Report, Update};
 use model::ids::ContainerId;
+use runtime::metrics::Gauge;
 use runtime::{Actor, Context, Declaration, Node, Pid, Placement};
 use tokio::sync::oneshot;
 use tracing::warn;
@@ -28,6 +29,7 @@ const LIST_WAIT: Duration = Duration::from_secs(20);
 const REPAIR_PAUSE: Duration = Duration::from_secs(5);
 
 const METRICS: &str = "containerizer/mesos/group_networks";
+const GAUGES: [&str; 4] = ["lists", "routers", "failed", "silent_peers"];
 
 struct Networks {
     routers: Arc<dyn Routers>,
@@ -40,6 +42,8 @@ struct Networks {
     /// The first is being applied. One at a time, so that a report never shows a list that is not in effect yet.
     updates: VecDeque<(Pid, Update)>,
     jobs: Jobs,
+    /// In the order of [`GAUGES`].
+    gauges: [Gauge; 4],
 }
 
 /// Starts the actor with the state of an earlier agent.
@@ -59,6 +63,7 @@ pub fn start(
         applicants: BTreeMap::new(),
         updates: VecDeque::new(),
         jobs: Jobs::default(),
+        gauges: GAUGES.map(|it| node.metrics().gauge(&format!("{METRICS}/{it}"))),
     };
     node.spawn(ACTOR, actor, Placement::Here)?;
     Ok(Handle(node.clone()))
@@ -85,25 +90,18 @@ impl Networks {
         let survey = self.routers.survey(update.subnet);
         let accepted = self.lists.accept(update, context.now());
         let (changed, refused) = accepted.map(|it| (it.changed, it.refused)).unzip();
-        let mut changed = BTreeSet::from_iter(changed.unwrap_or_default());
-        // A container gets the names of its further networks with those of its own.
+        let changed = BTreeSet::from_iter(changed.unwrap_or_default());
+        // A refresh gives names only to the members of its own group.
         let members = changed.iter().flat_map(|it| self.members_of(it));
-        for own in members
-            .map(|it| it.network.clone())
-            .collect::<BTreeSet<_>>()
-        {
-            self.lists.set_recorded(&own, false);
-            changed.insert(own);
-        }
-        let refreshes: Vec<_> = changed
-            .into_iter()
-            .map(|it| self.refresh(it, context))
-            .collect();
+        let guests = members.filter(|it| !changed.contains(&it.network));
+        let names: Vec<_> = guests.map(|it| Job::Name(it.clone())).collect();
+        let jobs = changed.into_iter().map(Job::Refresh).chain(names);
+        let jobs: Vec<_> = jobs.map(|it| self.request(it, context)).collect();
         self.admit_waiting();
         let applying = async move {
-            for refresh in refreshes {
-                // The list keeps a failure for the report.
-                let _ = refresh.await;
+            for job in jobs {
+                // The list keeps a failure for the report, and the next repair tries again.
+                let _ = job.await;
             }
             survey.await
         };
@@ -147,6 +145,11 @@ impl Networks {
 
     fn members_of(&self, id: &NetworkId) -> impl Iterator<Item = &Member> + use<'_> {
         self.members.get(id).into_iter().flat_map(BTreeMap::values)
+    }
+
+    fn has_member(&self, member: &Member) -> bool {
+        let members = self.members.get(&member.network);
+        members.is_some_and(|it| it.contains_key(&member.container))
     }
 
     fn add_member(&mut self, id: &NetworkId, member: &Member) {
@@ -203,9 +206,9 @@ impl Networks {
 
     // === jobs ===
 
-    fn refresh(&mut self, id: NetworkId, context: &mut Context<'_, Self>) -> Call {
+    fn request(&mut self, job: Job, context: &mut Context<'_, Self>) -> Call {
         let (reply, answer) = oneshot::channel();
-        self.add_job(Job::Refresh(id), reply, context);
+        self.add_job(job, reply, context);
         Box::pin(outcome(answer))
     }
 
@@ -228,6 +231,7 @@ impl Networks {
                 routers.link(&id, &member, list)
             }
             (Job::Link(..), None) => withdrawn(),
+            (Job::Name(member), _) if !self.has_member(&member) => Box::pin(async { Ok(()) }),
             (Job::Name(member), _) => Names::of(&member, &self.lists)
                 .map_or_else(withdrawn, |it| routers.name(&member, it)),
             (Job::Unlink(_, member), _) => {
@@ -281,6 +285,10 @@ impl Networks {
         result: Result<(), String>,
         context: &mut Context<'_, Self>,
     ) {
+        if result.is_err() {
+            // A member may lack its names.
+            self.lists.set_recorded(id, false);
+        }
         if let Some(next) = self.jobs.finish(id, result) {
             self.begin(next, context);
         }
@@ -298,19 +306,14 @@ impl Networks {
             return;
         };
         (self.lists).expire(&id, self.members.contains_key(&id), context.now());
-        let refreshing = self.refresh(id, context);
+        let refreshing = self.request(Job::Refresh(id), context);
         context.run(refreshing, |actor, _, context| actor.repair(ids, context));
     }
 
     fn publish_metrics(&self, context: &Context<'_, Self>) {
         let (failed, silent_peers) = self.lists.faults(context.now());
-        for (name, count) in [
-            ("lists", self.lists.len()),
-            ("routers", self.members.len()),
-            ("failed", failed),
-            ("silent_peers", silent_peers),
-        ] {
-            let gauge = context.metrics().gauge(&format!("{METRICS}/{name}"));
+        let counts = [self.lists.len(), self.members.len(), failed, silent_peers];
+        for (gauge, count) in self.gauges.iter().zip(counts) {
             gauge.set(count as f64);
         }
     }

@@ -57,7 +57,7 @@ impl Applicant {
                 .filter(|it| it.has_size_of(subnet));
             let seen_as = seen_as.ok_or_else(|| {
                 Denial::Refused(format!(
-                    "the network of '{group}' has no place beside the subnet {own_subnet}. A container can have \
+                    "the network of '{group}' needs a free private subnet next to {own_subnet}. A container can have \
                      {MAX_FURTHER_NETWORKS} further networks of its own subnet's size, if the schedulers' \
                      --network_subnet is at most an eighth of its private range"
                 ))

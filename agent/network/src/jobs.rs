@@ -25,7 +25,7 @@ pub(crate) enum Job {
     Unlink(NetworkId, Member),
 }
 
-/// The jobs of each network that has any. A container has one at a time, and so has an update, and the repair.
+/// The jobs of each network that has any. A queue holds at most two for each container, one for the update and one for the repair.
 #[derive(Debug, Default)]
 pub(crate) struct Jobs(BTreeMap<NetworkId, VecDeque<(Job, Reply)>>);
 

@@ -85,7 +85,7 @@ impl Group {
                 if find(&(self.read)("names"), service).is_some() {
                     return Some(find(&(self.read)("tasks"), name).unwrap_or_default());
                 }
-                // A service of a further network has no instances.
+                // A further network's service without instances gets an empty answer.
                 find(&client.names, service).map(|_| Vec::new())
             })
     }
@@ -140,7 +140,7 @@ pub(crate) fn decide(message: &[u8], client: &Client, group: &Group, max_bytes: 
         response
             .answers
             .extend(addresses.into_iter().take(room).map(record));
-    } else if reversed(&name).is_some_and(|it| is_internal(it, group.subnet)) {
+    } else if reversed(&name).is_some_and(|it| is_internal(it, group.subnet, client)) {
         // Databases look each client up, and would wait for servers that can't know it.
         *response.rcode_mut() = RCODE::NameError;
     } else {
@@ -184,12 +184,13 @@ fn response_to<'a>(query: &Packet<'a>) -> Packet<'a> {
     response
 }
 
-/// Returns whether an address is in the group's subnet, or in that of a further network.
-fn is_internal(address: Ipv4Addr, subnet: Subnet) -> bool {
-    let further = (1..=MAX_FURTHER_NETWORKS).filter_map(|it| subnet.beside(it));
-    further
-        .chain([subnet])
-        .any(|it| it.overlaps(address, Ipv4Addr::BROADCAST))
+/// Returns whether an address is in the group's subnet, or in that of one of the client's further networks.
+fn is_internal(address: Ipv4Addr, subnet: Subnet, client: &Client) -> bool {
+    let has = |subnet: Subnet, address| subnet.overlaps(address, Ipv4Addr::BROADCAST);
+    let mut further = (1..=MAX_FURTHER_NETWORKS).filter_map(|it| subnet.beside(it));
+    let mut named = (client.names.lines()).filter_map(|it| it.split_once(' ')?.0.parse().ok());
+    has(subnet, address)
+        || (further.find(|it| has(*it, address))).is_some_and(|own| named.any(|it| has(own, it)))
 }
 
 /// Returns the address of a reverse lookup.
@@ -265,6 +266,8 @@ mod tests {
             Some((RCODE::NameError, vec![]))
         );
         assert_eq!(ask("2.1.0.10.in-addr.arpa", TYPE::PTR), None);
+        assert!(ask("2.1.233.10.in-addr.arpa", TYPE::PTR).is_some());
+        assert_eq!(ask("2.1.234.10.in-addr.arpa", TYPE::PTR), None);
         assert_eq!(ask("db.example", TYPE::A), None);
     }
 

@@ -12,6 +12,8 @@
 //!
 //! Only keys, secrets and signatures use the system's randomness, and no decision depends on their bytes.
 
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
+
 pub mod agent;
 pub mod authority;
 pub mod cluster;
@@ -21,6 +23,7 @@ pub mod people;
 pub mod protocol;
 mod restore;
 pub mod roster;
+#[allow(clippy::disallowed_methods)]
 pub mod secret;
 pub mod server;
 pub mod teams;

@@ -47,6 +47,8 @@ pub enum Extension {
     KeptResults,
     /// The check that a user from [`hosted::may_run_as`] is a person's.
     PersonalUsers,
+    /// Several private networks for one container.
+    FurtherNetworks,
 }
 
 impl Extension {
@@ -59,7 +61,8 @@ impl Extension {
             | Self::OneOffTasks
             | Self::SessionUsers
             | Self::KeptResults
-            | Self::PersonalUsers => "1.14",
+            | Self::PersonalUsers
+            | Self::FurtherNetworks => "1.14",
         }
     }
 

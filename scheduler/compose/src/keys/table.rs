@@ -93,7 +93,7 @@ pub(crate) const TABLE: &[Section] = &[
         ("name app_protocol", Applies("only notes, as in Compose")),
     ] },
     Section { paths: &["services.*.networks.*"], rows: &[
-        ("aliases", AS_IN_COMPOSE),
+        ("aliases", Applies("in all networks of the service")),
         ("ipv4_address ipv6_address link_local_ips mac_address", Refused("addresses are assigned. Remove it, and use the service's name")),
         ("interface_name driver_opts priority gw_priority", Ignored("all services are in the project's one network, with IPv4")),
     ] },

@@ -85,11 +85,18 @@ fn long(item: Field<'_>) -> Option<Port> {
             .get("protocol")
             .parse("tcp or udp", is_udp)
             .unwrap_or(false),
-        is_direct: item.get("mode").filled() == Some("host"),
+        is_direct: is_host_mode(item.get("mode")),
         target: item
             .required("target")
             .parse(wanted, |it| it.parse().ok().filter(|it| *it > 0))?,
     })
+}
+
+fn is_host_mode(mode: Field<'_>) -> bool {
+    if !matches!(mode.filled(), None | Some("host" | "ingress")) {
+        mode.warn("has no effect: write `host` or `ingress`");
+    }
+    mode.filled() == Some("host")
 }
 
 fn range(text: &str) -> Option<RangeInclusive<u16>> {

@@ -196,6 +196,11 @@ fn external_networks(field: Field<'_>, context: &Context<'_>) -> Vec<At<String>>
     let project = |(key, entry): (&str, Field<'_>)| {
         let declared = context.declared("networks", key, entry)?;
         let external = declared.get("external");
+        if !external.is_map() && !external.is_on() && declared.get("name").is_set() {
+            declared.get("name").warn(
+                "shares the network with no other project. Those join it by this project's name: `{external: true, name: PROJECT}`",
+            );
+        }
         // The old form is `external: {name: NAME}`.
         let named = if external.is_map() {
             external

@@ -178,6 +178,7 @@ impl Rights {
     fn run(&self, name: &Name, spec: &Spec, facts: Facts<'_>) -> Result<(), Refusal> {
         self.refer(name, Action::UseSecrets, spec.task.secrets())?;
         self.refer(name, Action::UseServices, used_services(spec))?;
+        (spec.further_networks().iter()).try_for_each(|it| self.join(name, it, facts))?;
         if facts.settings.group_role(name).is_some() {
             self.keep_to_quota(name, &spec.task, facts)?;
         }
@@ -206,6 +207,23 @@ impl Rights {
             })?;
         }
         self.publish(name, ports)
+    }
+
+    /// Checks that a network is open to a guest. A guest reaches every port there, while `use_services` is for published
+    /// ones. So another team joins only the network of a front.
+    fn join(&self, guest: &Name, group: &Name, facts: Facts<'_>) -> Result<(), Refusal> {
+        let mut members = facts.store.members_of(group);
+        if guest.top_group() == group.top_group()
+            || self.change(group).is_ok()
+            || members.any(|it| it.spec().direct_ports().next().is_some())
+            || facts.store.guests_of(group).any(|it| it.name == *guest)
+        {
+            return Ok(());
+        }
+        Err(Refusal::Forbidden(format!(
+            "'{guest}' can't join the network of '{group}': another team joins only that of a front, which has a port with \
+             `mode: host`. Check the name, or reach a published port with `uses`"
+        )))
     }
 
     /// Checks ports below 1024. The right to all privileges includes that to single ports.

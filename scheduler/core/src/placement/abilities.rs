@@ -70,7 +70,9 @@ impl Task {
     /// Returns the latest extension that it needs of its agent.
     pub(crate) fn extension(&self) -> Option<Extension> {
         let resolved = self.resolved_image();
-        if resolved.is_some_and(|it| it.keeps_files || !it.image.has_manifest_digest()) {
+        if (self.private_network.as_ref()).is_some_and(|it| !it.further.is_empty()) {
+            Some(Extension::FurtherNetworks)
+        } else if resolved.is_some_and(|it| it.keeps_files || !it.image.has_manifest_digest()) {
             Some(Extension::ResolvedImages)
         } else if matches!(&self.command, Command::Program { program, .. } if program == EXECUTOR_IN_IMAGE)
         {

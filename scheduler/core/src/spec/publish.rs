@@ -7,7 +7,7 @@ use crate::Name;
 use crate::placement::variable_name;
 use crate::proxy::{Protocol, PublishedPort};
 
-/// The first port that needs no grant. `mode: host` takes a port from any program on the machine, so it ends below.
+/// The first port that needs no grant. `mode: host` shadows programs on the machine, so it is allowed only for lower ports.
 pub const FIRST_UNPRIVILEGED_PORT: u16 = 1024;
 
 impl Spec {

@@ -22,7 +22,7 @@ pub struct GroupNetwork {
     /// The members that a lost state has launched, each with the names for which it got connections.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub unknown: BTreeMap<TaskId, BTreeSet<HostName>>,
-    /// The guest that has each of the short names that several guests may want. It keeps the name while it wants it.
+    /// The owner of each short name that a guest wants. It may have left.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub guest_names: BTreeMap<HostName, Name>,
     /// The position of the next member's address. It only grows, and wraps around in the subnet.

@@ -58,7 +58,12 @@ fn a_guest_takes_no_name_from_a_service_that_is_there_and_brings_no_neighbour() 
         ]
     );
     cluster.deploy(Change::Remove(name("team/shop/web")));
-    assert_eq!(names(&cluster, "a0")["web"], "blog");
+    assert_eq!(names(&cluster, "a0")["web"], "");
+    let mut back = guest("shop", "a1");
+    back.task.private_network.as_mut().unwrap().aliases = vec!["example.com".parse().unwrap()];
+    cluster.deploy(put("team/shop/web", back));
+    assert_eq!(names(&cluster, "a0")["web"], "shop");
+    assert!(!names(&cluster, "a0").contains_key("example.com"));
     let taken = refusal(
         &mut cluster,
         vec![put("team/proxy/blog-web", member("new", "a0"))],

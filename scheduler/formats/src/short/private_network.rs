@@ -73,7 +73,7 @@ pub(super) fn read(field: &Field<'_>, name: Option<&Name>, scope: &Scope<'_>, ta
 
 impl Definitions {
     /// Returns a warning for each definition that stays outside the private network of its group, or leaves it,
-    /// without saying so. Adds one for each name that means two services in the networks of a guest.
+    /// without saying so.
     pub fn outside_networks(&self, state: &State) -> Vec<Finding> {
         let members = self.workloads.iter().filter(|it| it.spec.is_member());
         let new: BTreeSet<Name> = members.filter_map(|it| it.name.group()).collect();
@@ -91,11 +91,17 @@ impl Definitions {
             is_unstated.then(|| it.origins.locate(&Problem { path, message }))
         };
         let warnings = self.workloads.iter().filter_map(warning);
+        warnings.take(MAX_FINDINGS).collect()
+    }
+
+    /// Returns a warning for each name that means two services in the networks of a guest. `state` must have the
+    /// networks of other teams, too.
+    pub fn contested_names(&self, state: &State) -> Vec<Finding> {
         let shared = self.workloads.iter().flat_map(|guest| {
             let groups = guest.spec.further_networks().iter();
             groups.filter_map(|group| self.shared_names(guest, group, state))
         });
-        warnings.chain(shared).take(MAX_FINDINGS).collect()
+        shared.take(MAX_FINDINGS).collect()
     }
 
     /// Returns a warning if the names of a guest's own group mean other services in a further network.
@@ -110,11 +116,11 @@ impl Definitions {
             .collect();
         let deployed = state.networks.get(&own_group).into_iter();
         own.extend(deployed.flat_map(|it| it.list.services.keys()).cloned());
-        let firm = guest.name.host_name_in(group).ok()?;
+        let path_name = guest.name.host_name_in(group).ok()?;
         let is_other = |name: &&HostName| {
             let owner = further.guest_names.get(*name);
             further.list.services.contains_key(*name)
-                && **name != firm
+                && **name != path_name
                 && owner.is_none_or(|it| !it.is_within(&own_group))
         };
         let shared: Vec<_> = own
@@ -124,7 +130,7 @@ impl Definitions {
             .collect();
         let message = format!(
             "joins the network of '{group}', where another service has the name {}. In this service, that name means its \
-             own group's. From that network, this service is reached as '{firm}'",
+             own group's. From that network, this service is reached as '{path_name}'",
             shared.join(", ")
         );
         let path = "networks".to_owned();

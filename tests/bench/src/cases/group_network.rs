@@ -1,5 +1,5 @@
 //! Measures a group's network beside the same path made by hand: a plain bridge on one machine, and bare WireGuard
-//! between two. Only the kernel and `wireguard-go` carry the traffic, so debug builds give the same figures for it.
+//! between two. It compares a member's way out with that of a container that has only the bridge. Only the kernel and `wireguard-go` carry the traffic, so debug builds give the same figures for it.
 
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
@@ -71,6 +71,16 @@ pub fn run(_: Side<'_>) -> Result<Figures> {
         [ours(far.namespace(), 3), bare_tunnel(&site)],
         "WireGuard",
     )?);
+
+    let alone = site.launch(0, "alone", &both[..1]);
+    let to_outside = |client: PathBuf| Route {
+        client,
+        server: site.host(1).namespace_file(),
+        address: site.host(1).ip,
+    };
+    let outward = [client.namespace(), alone.namespace()].map(to_outside);
+    figures.extend(compare("the outside", outward, "a bridge alone")?);
+    site.kill("alone");
 
     let mut start = |id: &str, networks| {
         let (offer, started) = (site.offer(0), Instant::now());

@@ -12,6 +12,9 @@ use crate::spec::Spec;
 
 const KEY: &str = "private_network";
 
+/// Maximum number of other networks that a refusal names.
+const MAX_SUGGESTIONS: usize = 5;
+
 impl Admission<'_> {
     /// Refuses edits after which a name in a private network could not work.
     pub(crate) fn check_networks(&self, edits: &Edits) -> Result<(), Refusal> {
@@ -19,6 +22,7 @@ impl Admission<'_> {
         for name in edits.workloads.keys() {
             if let Some(spec) = edits.spec(self.store, name).filter(|it| it.is_member()) {
                 groups.entry(network_of(name)?).or_default().insert(name);
+                self.check_subnet(name, spec)?;
                 for group in spec.further_networks() {
                     self.check_guest(name, group, edits)?;
                     groups.entry(group.clone()).or_default().insert(name);
@@ -44,6 +48,18 @@ impl Admission<'_> {
         self.store.networks.contains_key(group)
     }
 
+    /// Checks that a guest has a subnet in which it sees each of its further networks.
+    fn check_subnet(&self, name: &Name, spec: &Spec) -> Result<(), Refusal> {
+        let subnet = self.settings.config().network_subnet;
+        if (1..=spec.further_networks().len()).all(|it| subnet.beside(it).is_some()) {
+            return Ok(());
+        }
+        let message = format!(
+            "needs private subnets next to {subnet}, which has none: give the schedulers a smaller --network_subnet"
+        );
+        Err(invalid(name, "networks", message))
+    }
+
     /// Checks that a workload can join the network of another group.
     fn check_guest(&self, name: &Name, group: &Name, edits: &Edits) -> Result<(), Refusal> {
         let is_new_member = |it: &Name| {
@@ -51,9 +67,18 @@ impl Admission<'_> {
                 && edits.spec(self.store, it).is_some_and(Spec::is_member)
         };
         if !self.has_network(group) && !edits.workloads.keys().any(is_new_member) {
+            let near = (self.store.networks.keys()).filter(|it| {
+                it.top_group() == name.top_group() && name.group().as_ref() != Some(*it)
+            });
+            let near: Vec<_> = near
+                .take(MAX_SUGGESTIONS)
+                .map(|it| format!(" '{it}' has one."))
+                .collect();
             let message = format!(
-                "names the network of '{group}', which does not exist. A network has the name of its Compose project, \
-                 or of its group with `{KEY}: true`: first deploy that, or write its name"
+                "names the network of '{group}', which does not exist. A network has the name of its Compose project or \
+                 group: first deploy the front as that, with `mesos deploy --project-name {group}`, or write the whole name of \
+                 the front's project.{}",
+                near.concat()
             );
             return Err(invalid(name, "networks", message));
         }

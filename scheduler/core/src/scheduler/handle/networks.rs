@@ -8,7 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use group_network::probe::TUNNEL_PORTS;
-use group_network::{HostName, List, Report, Subnet};
+use group_network::{HostName, List, MAX_SERVICES, Report, Subnet};
 use model::{AgentId, TaskId};
 
 use crate::scheduler::Turn;
@@ -120,15 +120,15 @@ impl NetworkHandler<'_> {
             let tasks = member.tasks_in(group).map(|it| it.task_id.clone());
             contents.tasks.extend(tasks);
         }
-        let firm = self.store.all_in_network(group).flat_map(|member| {
-            let names = firm_names(member, group).into_iter();
+        let reserved = self.store.all_in_network(group).flat_map(|member| {
+            let names = reserved_names(member, group).into_iter();
             names.map(|it| (it, &member.name))
         });
         let short = network
             .guest_names
             .iter()
             .map(|(name, guest)| (name.clone(), guest));
-        for (name, owner) in firm.chain(short) {
+        for (name, owner) in reserved.chain(short) {
             let backends = self.routers.backends(owner, group).cloned();
             contents.names.entry(name).or_default().extend(backends);
         }
@@ -151,24 +151,30 @@ impl NetworkHandler<'_> {
         self.store.put_network(group, network);
     }
 
-    /// Returns the guest that gets each short name. A name goes to the first guest that wants it, unless it is the firm
-    /// name of another service. So a guest takes no connection from a service that is there.
+    /// Returns the owner of each short name that a guest wants. The first guest gets a name, unless it is reserved. The
+    /// name stays that guest's also after it has left, so that its visitors never reach another project.
     fn guest_names(&self, group: &Name, network: &GroupNetwork) -> BTreeMap<HostName, Name> {
-        let mut names = BTreeMap::new();
+        let (mut kept, mut new) = (BTreeMap::new(), BTreeMap::new());
         for guest in self.store.guests_of(group) {
-            for name in host_names(guest) {
-                if !names.contains_key(&name) || network.guest_names.get(&name) == Some(&guest.name)
-                {
-                    names.insert(name, guest.name.clone());
+            // With a dot, a name could hide one of the internet from the whole network.
+            for name in host_names(guest)
+                .into_iter()
+                .filter(|it| !it.as_str().contains('.'))
+            {
+                match network.guest_names.get(&name) {
+                    Some(owner) => _ = kept.insert(name, owner.clone()),
+                    None => _ = new.entry(name).or_insert_with(|| guest.name.clone()),
                 }
             }
         }
-        if !names.is_empty() {
-            let all = self.store.all_in_network(group);
-            all.flat_map(|it| firm_names(it, group))
-                .for_each(|it| _ = names.remove(&it));
-        }
-        names
+        let all = self.store.all_in_network(group);
+        let reserved: BTreeSet<_> = all.flat_map(|it| reserved_names(it, group)).collect();
+        let free = kept
+            .into_iter()
+            .chain(new)
+            .filter(|it| !reserved.contains(&it.0));
+        free.take(MAX_SERVICES.saturating_sub(reserved.len()))
+            .collect()
     }
 
     /// Returns a new network for a group with members. It continues one that a lost state has left on the agents.
@@ -307,7 +313,7 @@ impl NetworkHandler<'_> {
     /// Returns a host name or a task of the group that its list lacks.
     fn without_address(&self, group: &Name, network: &GroupNetwork) -> Option<NetworkFault> {
         let lacks = |member: &Workload| {
-            let mut names = firm_names(member, group).into_iter();
+            let mut names = reserved_names(member, group).into_iter();
             let name = names.find(|it| !network.list.services.contains_key(it));
             let task = member
                 .tasks_in(group)
@@ -320,7 +326,7 @@ impl NetworkHandler<'_> {
 }
 
 /// Returns the names that no guest can take from a workload in a group's network.
-fn firm_names(member: &Workload, group: &Name) -> BTreeSet<HostName> {
+fn reserved_names(member: &Workload, group: &Name) -> BTreeSet<HostName> {
     if member.name.group().as_ref() == Some(group) {
         host_names(member)
     } else {

@@ -130,6 +130,29 @@ fn open_ports(machines: &Machines) -> BTreeSet<(u8, u16)> {
     (SERVER..=AGENT).flat_map(of).collect()
 }
 
+fn other_teams_join_only_the_front(server: &Machine) {
+    let token = server.run(r"mesos teams add rival bob | grep -o 'mesos1-\S*'");
+    let as_bob = |command: &str| format!("export XDG_CONFIG_HOME=/root/bob; {command}");
+    server.run(&as_bob(&format!("mesos login {token}")));
+    let join = |group: &str| {
+        let guest = format!(
+            "service: rival/site/web\nimage: nginx\nprivate_network: true\nnetworks: [{group}]"
+        );
+        as_bob(&format!("echo '{guest}' | mesos deploy --dry-run - 2>&1"))
+    };
+    server.wait_until(&format!(
+        "{} | grep 'use_services acme'",
+        join("acme/proxy")
+    ));
+    server.run("mesos teams allow rival use_services acme");
+    let warned = server.wait_until(&join("acme/proxy"));
+    assert!(
+        warned.contains("is reached as 'rival-site-web'"),
+        "{warned}"
+    );
+    assert_refused(server, &join("acme/shop"), "joins only that of a front");
+}
+
 #[test]
 fn two_sites_have_certificates_through_a_rollout_a_renewal_and_a_reboot() {
     let mut machines = machines(3);
@@ -192,7 +215,10 @@ fn two_sites_have_certificates_through_a_rollout_a_renewal_and_a_reboot() {
     let added = &open_ports(&machines) - &of_cluster;
     assert_eq!(added, [(SERVER, 80), (SERVER, 443)].into());
 
-    server.run(&as_member("mesos restart acme/blog/web"));
+    other_teams_join_only_the_front(server);
+
+    // A member's names begin below her team.
+    server.run(&as_member("mesos restart blog/web"));
     await_sites(&machines);
     assert_ne!(outside.run(&fetch("blog")), first);
 

@@ -27,7 +27,7 @@ up() { if deploy "$@" >&2; then echo ok; else echo failed; fi > result; }
 begin() { up; inside app sh -c 'echo kept > /data/note'; }
 crash() { inside app touch /tmp/crash; }
 edit() { sed -i "$1" compose.yaml; }
-fetch() { [ $# = 1 ] && inside peer timeout 5 wget -qO /dev/null "http://$1:9000/hosts" && inside app sh -c 'echo reached > /data/peer'; }
+fetch() { [ $# = 1 ] && inside peer timeout 8 sh -c "until wget -qO /dev/null http://$1:9000/hosts; do sleep 0.2; done" && inside app sh -c 'echo reached > /data/peer'; }
 state() {
   echo -n "$(cat result): "
   inside app sh -c 'echo $BUILD $WORD, start $(wc -l < /starts), data $(cat /data/*)' 2> /dev/null || echo down
@@ -68,7 +68,8 @@ struct Story {
 
 const ALWAYS: &str = "    restart: always";
 
-const WITH_PEER: &str = "  peer: {image: '${REGISTRY}checked:1', healthcheck: {disable: true}}";
+const SERVER_AND_PEER: &str = "    command: [sh, -c, 'httpd -h /etc -p 9000; exec sh /program']
+  peer: {image: '${REGISTRY}checked:1', healthcheck: {disable: true}}";
 
 const USUAL: Story = Story {
     name: "",
@@ -192,28 +193,25 @@ volumes: {shared: }",
     },
     Story {
         name: "a service listens on its own name",
-        keys: WITH_PEER,
-        steps: &[Run(
-            r"up; own=$(inside app nslookup -type=a app. | grep -Po '^Address: \K[\d.]+$')
-            inside app httpd -h /etc -p $own:9000; fetch app",
-        )],
+        keys: r#"    command: [sh, -c, 'httpd -h /etc -p $$(nslookup -type=a app. | sed -n "s/^Address: //p"):9000; exec sh /program']
+  peer: {image: '${REGISTRY}checked:1', healthcheck: {disable: true}}"#,
+        steps: &[Run("up; fetch app")],
         end: "ok: first one, start 1, data reached",
         ..USUAL
     },
     Story {
         name: "a service announces the address of eth0 and of its default route",
-        keys: WITH_PEER,
-        steps: &[Run(r"up; inside app httpd -h /etc -p 9000
-            own=$(inside app sh -c 'ip -4 address | grep -v 127.0.0.1; ip route get 198.51.100.1' | grep -Po '(inet|src) \K[\d.]+' | uniq)
-            inside app ip route | grep -q '^default .* dev eth0'; fetch $own")],
+        keys: SERVER_AND_PEER,
+        steps: &[Run(r"up; inside app ip route | grep '^default .* dev eth0'
+            fetch $(inside app sh -c 'ip -4 address | grep -v 127.0.0.1; ip route get 198.51.100.1' | grep -Po '(inet|src) \K[\d.]+' | uniq)")],
         end: "ok: first one, start 1, data reached",
         ..USUAL
     },
     Story {
         name: "a service looks up `tasks.NAME`",
-        keys: WITH_PEER,
+        keys: SERVER_AND_PEER,
         steps: &[Run(
-            "up; inside app httpd -h /etc -p 9000; fetch tasks.app || true",
+            "up; fetch app; inside app rm /data/peer; fetch tasks.app || true",
         )],
         end: "ok: first one, start 1, data",
         own_end: Some("ok: first one, start 1, data reached"),

@@ -53,7 +53,7 @@ pub(super) struct Note {
     pub(super) member: Member,
     /// Its address on the bridge, if that was taken off the interface.
     #[serde(default)]
-    hidden: Option<Ipv4Addr>,
+    bridge_address: Option<Ipv4Addr>,
 }
 
 impl Joiner {
@@ -69,10 +69,16 @@ impl Joiner {
             })
     }
 
-    pub(super) fn write_note(&self, hidden: Option<Ipv4Addr>) -> Result<(), IsolatorError> {
+    pub(super) fn write_note(&self, bridge_address: Option<Ipv4Addr>) -> Result<(), IsolatorError> {
         let (path, member) = (self.folder.join(FILE), self.member.clone());
         (path.parent().map_or(Ok(()), fs::create_dir_all)).map_err(failed("create", &path))?;
-        store::write(&path, &Note { member, hidden })
+        store::write(
+            &path,
+            &Note {
+                member,
+                bridge_address,
+            },
+        )
     }
 
     /// Closes the container to the outside, and sets up its interfaces. `first` is the result of its first CNI network.
@@ -134,7 +140,7 @@ impl Note {
 
     /// Gives the bridge's interface its address back. The plugin reads it there, to find the rules that it must remove.
     pub(super) async fn restore_bridge(&self, tools: &Tools, folder: &Path) {
-        if let Some(address) = self.hidden.filter(|_| namespace::exists(folder)) {
+        if let Some(address) = self.bridge_address.filter(|_| namespace::exists(folder)) {
             let commands =
                 format!("address flush dev {BRIDGE}\naddress add {address}/32 dev {BRIDGE}\n");
             // An earlier attempt to leave may have removed the interface.
