@@ -7,6 +7,7 @@ mod batch_log;
 mod doctor;
 mod drain;
 mod exec;
+mod guesses;
 mod help;
 mod inspect;
 mod introspection;
@@ -18,6 +19,7 @@ mod maintenance;
 mod members;
 mod one_off;
 mod operator;
+mod own_team;
 mod quota;
 mod reactivate;
 mod registry;
@@ -57,6 +59,9 @@ use help::PROGRAMS;
 /// Exit status if a request failed or something was not found.
 const FAILURE: u8 = 1;
 
+/// Exit status of a wrong command line, as in `clap`.
+const USAGE_ERROR: u8 = 2;
+
 /// Inspects and operates a Mesos cluster.
 #[derive(Debug, Parser)]
 #[command(name = "mesos", version, after_help = AFTER_HELP)]
@@ -71,8 +76,7 @@ struct Arguments {
 
 const AFTER_HELP: &str = "\
 `mesos COMMAND --help` lists the flags of a command.
-Tasks and frameworks are given by name, or by the start or end of their ID.
-If the cluster requires authentication, use `mesos login` or MESOS_LOGIN, or set MESOS_PRINCIPAL and MESOS_SECRET.";
+To log in, use `mesos login`, or set MESOS_PRINCIPAL and MESOS_SECRET.";
 
 #[derive(Debug, Subcommand)]
 enum Command {
@@ -186,7 +190,19 @@ enum Command {
 
 /// Runs the program.
 pub fn main() -> ExitCode {
-    let matches = help::with_groups(Arguments::command()).get_matches_from(arguments());
+    let mesos = Arguments::command();
+    let words = match guesses::translate(arguments(), &mesos) {
+        Ok(words) => words,
+        Err(advice) => {
+            note(advice);
+            return ExitCode::from(USAGE_ERROR);
+        }
+    };
+    if matches!(&words[..], [_, first, second] if first == "help" && second == "all") {
+        return print_text(&help::all(mesos))
+            .map_or(ExitCode::from(FAILURE), |()| ExitCode::SUCCESS);
+    }
+    let matches = help::with_groups(mesos).get_matches_from(words);
     let Arguments { master, command } =
         Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     execute(master, command).unwrap_or_else(|error| {
@@ -215,9 +231,13 @@ fn execute(master: Option<String>, command: Command) -> Result<ExitCode, Box<dyn
         }
         Command::Schema => print_text(scheduler_formats::SCHEMA),
         Command::Program(arguments) => run_program(&arguments, master),
-        Command::Exec(command) => {
+        Command::Exec(mut command) => {
             let master = select(master)?;
-            let status = runtime::run(async { command.run(&connect(&master)?).await });
+            let status = runtime::run(async {
+                let cluster = connect(&master)?;
+                own_team::resolve(&cluster, &mut command.task.task).await;
+                command.run(&cluster).await
+            });
             return status.map(ExitCode::from);
         }
         Command::Wait(command) => {
@@ -267,8 +287,17 @@ fn connect(master: &str) -> Result<Cluster, Box<dyn Error>> {
     Ok(Cluster::new(master, login.authorization))
 }
 
-async fn run(master: &str, command: Command) -> Result<(), Box<dyn Error>> {
+async fn run(master: &str, mut command: Command) -> Result<(), Box<dyn Error>> {
     let cluster = connect(master)?;
+    let name: Option<&mut dyn own_team::Relative> = match &mut command {
+        Command::Workloads(command) => command.name_mut(),
+        Command::Logs(command) => Some(&mut command.task.task),
+        Command::Why(command) => Some(&mut command.name),
+        _ => None,
+    };
+    if let Some(name) = name {
+        own_team::resolve(&cluster, name).await;
+    }
     match command {
         Command::Workloads(command) => command.run(&cluster).await,
         Command::Ps(command) => command.run(&cluster).await,

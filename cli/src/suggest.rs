@@ -29,7 +29,10 @@ pub(crate) fn instead_of(command: &str) -> Option<String> {
         "apply" | "up" | "create" => "`mesos deploy FILE` starts services and jobs.",
         "list" | "ls" | "get" => "`mesos status` lists services and jobs, and `mesos ps` tasks.",
         "describe" => "`mesos why NAME` explains a service, job or task.",
-        "rm" | "delete" | "down" => "`mesos remove NAME` removes a service, job or group.",
+        "down" => {
+            "`mesos stop NAME` stops a project, and keeps its data. `mesos remove NAME` removes it."
+        }
+        "rm" | "delete" => "`mesos remove NAME` removes a service, job or group.",
         "node" | "nodes" => "`mesos agents` lists the machines.",
         _ => return None,
     };

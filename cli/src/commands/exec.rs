@@ -35,7 +35,7 @@ const MAX_PIECE_BYTES: usize = 16 << 10;
 #[derive(Debug, Args)]
 pub(crate) struct Exec {
     #[command(flatten)]
-    task: TaskArguments,
+    pub(super) task: TaskArguments,
     /// The command with its arguments. A shell by default.
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     command: Vec<String>,

@@ -1,4 +1,4 @@
-//! The list of commands in `mesos --help`, grouped by purpose.
+//! The commands in `mesos --help`, and their full list in `mesos help all`.
 
 use std::fmt::Write as _;
 
@@ -61,6 +61,33 @@ const GROUPS: [(&str, &str); 10] = [
     ("Back up and restore", "backup state registry authority"),
     ("Set up your tools", "completions schema relay"),
     ("The old way (use `mesos deploy` instead)", "services jobs"),
+];
+
+/// The commands that `mesos --help` describes, each in one line. It only names the others.
+const DAILY: [(&str, &str); 9] = [
+    (
+        "deploy",
+        "Creates or changes the services and jobs in a file",
+    ),
+    ("status", "Lists services, jobs and batches, or shows one"),
+    ("logs", "Prints their output"),
+    ("why", "Explains why one fails or waits"),
+    ("exec", "Runs a command or a shell in its container"),
+    ("rollback", "Returns it to an earlier version"),
+    ("remove", "Removes it, and kills its tasks"),
+    (
+        "run",
+        "Runs one command or thousands, and prints their output",
+    ),
+    (
+        "doctor",
+        "Checks the cluster, and says what to do about its faults",
+    ),
+];
+
+/// The heading of each of the [`GROUPS`] in `mesos --help`. The old way has none.
+const HEADINGS: [&str; 9] = [
+    "Change", "Look", "Repair", "Batches", "Machines", "Sharing", "Set-up", "Backups", "Tools",
 ];
 
 /// An example for each command whose own help has none, without the word `mesos`.
@@ -132,11 +159,44 @@ pub(super) fn with_groups(mut mesos: Command) -> Command {
                 },
             );
     }
-    let columns = terminal::size().map_or(DEFAULT_COLUMNS, |it| it.columns);
-    let groups = groups(&mesos, columns);
-    mesos.term_width(columns).help_template(format!(
-        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{groups}Options:\n{{options}}{{after-help}}"
+    let list = overview(columns());
+    with_list(mesos, &list)
+}
+
+fn columns() -> usize {
+    terminal::size().map_or(DEFAULT_COLUMNS, |it| it.columns)
+}
+
+fn with_list(mesos: Command, list: &str) -> Command {
+    mesos.term_width(columns()).help_template(format!(
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{list}Options:\n{{options}}{{after-help}}"
     ))
+}
+
+/// Returns the text of `mesos help all`.
+pub(super) fn all(mesos: Command) -> String {
+    let list = groups(&mesos, columns());
+    with_list(mesos, &list).render_help().to_string()
+}
+
+fn overview(columns: usize) -> String {
+    let width = columns.saturating_sub(2 + NAME_WIDTH).max(MIN_TEXT_WIDTH);
+    let row = |mut name: &str, description: &str| {
+        let lines = wrap(description, width).into_iter();
+        let lines =
+            lines.map(|line| format!("  {:NAME_WIDTH$}{line}\n", std::mem::take(&mut name)));
+        lines.collect::<String>()
+    };
+    let mut text = "Daily work:\n".to_owned();
+    text.extend(DAILY.map(|(name, description)| row(name, description)));
+    text.push_str("\nMore, which `mesos help all` describes:\n");
+    for (heading, (_, names)) in HEADINGS.into_iter().zip(GROUPS) {
+        let others = names
+            .split(' ')
+            .filter(|name| DAILY.iter().all(|it| it.0 != *name));
+        text += &row(heading, &others.collect::<Vec<_>>().join(" "));
+    }
+    text + "\n"
 }
 
 fn groups(mesos: &Command, columns: usize) -> String {
@@ -206,8 +266,16 @@ mod tests {
     }
 
     #[test]
+    fn the_help_fits_one_screen() {
+        let help = with_groups(Arguments::command())
+            .term_width(DEFAULT_COLUMNS)
+            .render_help();
+        assert!(help.to_string().lines().count() <= 40, "{help}");
+    }
+
+    #[test]
     fn the_list_fits_a_narrow_terminal() {
-        let text = groups(&Arguments::command(), 50);
+        let text = groups(&Arguments::command(), 50) + &overview(50);
         assert!(text.lines().all(|it| it.len() <= 50), "{text}");
     }
 }

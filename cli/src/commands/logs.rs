@@ -39,7 +39,7 @@ const MISSING_OUTPUT: &str = "The output of some instances is missing.";
 )]
 pub(crate) struct Logs {
     #[command(flatten)]
-    task: TaskArguments,
+    pub(super) task: TaskArguments,
     /// Keeps printing new output until the task, run or batch ends. Follows a service through its restarts.
     #[arg(short, long)]
     follow: bool,
@@ -53,7 +53,7 @@ pub(crate) struct Logs {
     #[arg(long)]
     file: Option<String>,
     /// Prints only this many lines from the end of each file.
-    #[arg(short = 'n', long)]
+    #[arg(short = 'n', long, alias = "tail")]
     lines: Option<usize>,
     /// Finds the task, by its name or number, in this log of `mesos run`.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["previous", "framework"])]

@@ -31,7 +31,7 @@ const MAX_TASKS: usize = 5;
 #[derive(Debug, Args)]
 pub(crate) struct Why {
     /// The name of a service, job, instance, group, batch, task or framework, or the start or end of an ID.
-    name: String,
+    pub(super) name: String,
     /// Finds the task, by its name or number, in this log of `mesos run`.
     #[arg(long, value_name = "FILE")]
     log: Option<PathBuf>,

@@ -54,10 +54,13 @@ pub(crate) fn headline(status: &Status) -> String {
 pub(crate) fn details(status: &Status) -> String {
     let mut text = format!("{} {}\n", status.name, polish(&status.summary));
     let earlier = Vec::from_iter(status.versions.iter().skip(1).take(MAX_HISTORY).cloned());
+    let joined = status.further_networks.iter();
+    let joined = Vec::from_iter(joined.map(|(group, name)| format!("{group} as {name}")));
     let facts = [
         ("runs", Some(status.command.trim().replace('\n', "; "))),
         ("image", status.image_digest.clone()),
         ("published", status.published_text()),
+        ("joins", (!joined.is_empty()).then(|| joined.join(", "))),
         ("when", status.trigger.clone()),
         ("next run", status.next_run.clone()),
         ("waits since", status.waiting_since.clone()),

@@ -7,10 +7,10 @@ use scheduler_core::spec::{Count, Service};
 use scheduler_core::state::{Owner, State, VolumeName, Workload};
 use scheduler_core::{Name, Timestamp, Version, join_arguments};
 use scheduler_formats::status::{
-    DeploymentStatus, Evacuation, InstanceAddresses, OneOff, Receipt, RunInputs, Status,
+    DeploymentStatus, Edit, Evacuation, InstanceAddresses, OneOff, Receipt, RunInputs, Status,
     VersionStatus, VolumeStatus,
 };
-use scheduler_formats::{Definition, Shown, differences, similar_name};
+use scheduler_formats::{Shown, similar_name};
 use serde_json::json;
 
 use crate::call::{Call, Handled, name, ok};
@@ -259,12 +259,13 @@ fn roll_back_group(call: &Call<'_>, path: &[&str]) -> Handled {
 }
 
 fn receipt(request: Request, changes: Vec<String>) -> Reply {
-    receipt_with_warnings(request, changes, Vec::new())
+    receipt_with_warnings(request, changes, Vec::new(), Vec::new())
 }
 
 fn receipt_with_warnings(
     request: Request,
     changes: Vec<String>,
+    edits: Vec<Edit>,
     warnings: Vec<(String, String)>,
 ) -> Reply {
     let lines = warnings
@@ -282,6 +283,7 @@ fn receipt_with_warnings(
             run: accepted.run,
             changes,
             warnings,
+            edits,
         })
     })
 }
@@ -434,7 +436,9 @@ fn deploy(call: &Call<'_>) -> Handled {
         .extend(found.replaced_users(&call.rights.default_user));
     let unknown = found.unknown_dependencies(call.state);
     let misplaced = found.misplaced_volumes(call.state);
-    let outside = found.outside_networks(call.state);
+    let mut outside = found.outside_networks(call.state);
+    // Only a client that may join these networks gets the warnings.
+    outside.extend(found.contested_names(&call.backend.snapshot()));
     let warnings = found.warnings.iter().chain(&unknown).chain(&misplaced);
     let pulls = call.flag("pull", false)?;
     let endangered = found.endangered_data(call.state, pulls);
@@ -443,42 +447,14 @@ fn deploy(call: &Call<'_>) -> Handled {
         .chain(&endangered)
         .map(|it| (it.path.clone(), it.message.clone()))
         .collect();
-    let changes = found
-        .workloads
-        .iter()
-        .map(|it| describe(it, call.state, pulls));
+    let edits = found.workloads.iter();
+    let edits: Vec<_> = edits.map(|it| Edit::new(it, call.state, pulls)).collect();
+    let changes = edits.iter().map(ToString::to_string).collect();
     let expect = if call.flag("create", false)? {
         Expect::Absent
     } else {
         Expect::Anything
     };
     let request = call.deploy(found.changes(expect))?;
-    Ok(receipt_with_warnings(request, changes.collect(), warnings).about(found))
-}
-
-/// Describes what a definition changes.
-fn describe(Definition { name, spec, .. }: &Definition, state: &State, pulls: bool) -> String {
-    let may_pull = spec.is_deployed()
-        && spec
-            .task
-            .image_like_docker()
-            .is_some_and(|it| pulls || it.force_pull);
-    let kind = if spec.job().is_some() {
-        "job"
-    } else if spec.is_pod() {
-        "pod"
-    } else {
-        "service"
-    };
-    match state
-        .workload(name)
-        .map(|old| differences(old.spec(), spec))
-    {
-        None => format!("{name}: new {kind}"),
-        Some(lines) if lines.is_empty() && may_pull => {
-            format!("{name}: changes if its tag has a newer image")
-        }
-        Some(lines) if lines.is_empty() => format!("{name}: unchanged"),
-        Some(lines) => format!("{name}: changed\n  {}", lines.join("\n  ")),
-    }
+    Ok(receipt_with_warnings(request, changes, edits, warnings).about(found))
 }

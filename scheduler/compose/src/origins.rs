@@ -43,6 +43,23 @@ impl Origins {
         )
     }
 
+    /// Returns whether a variable has gone into the key of a service at the start of a path such as `ports(0).publish`.
+    pub fn has_variables(&self, service: &str, path: &str) -> bool {
+        let key = |path: &'_ str| {
+            path.trim_start_matches('/')
+                .split(['/', '.', '('])
+                .next()
+                .map(str::to_owned)
+        };
+        let parts = self
+            .0
+            .iter()
+            .filter(|it| it.name == service)
+            .flat_map(|it| &it.parts);
+        let mut places = parts.filter(|it| key(it.0) == key(path));
+        places.any(|(_, place)| !place.inserted.is_empty())
+    }
+
     /// Describes a refusal that has no path, at the service that it names first.
     pub fn describe_refusal(&self, message: &str) -> String {
         let named = self

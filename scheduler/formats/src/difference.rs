@@ -1,9 +1,11 @@
 //! The differences between two definitions, for `mesos deploy` and `mesos history`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::time::Duration;
 
 use scheduler_core::spec::{Checker, Count, ImageRules, Kind, Service, Spec};
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::{chronos, marathon, short, written};
@@ -14,38 +16,96 @@ const MAX_SHOWN_CHARS: usize = 200;
 /// Number of characters that are shown of a digest: `sha256:` and 12 digits.
 const SHOWN_DIGEST_CHARS: usize = 19;
 
-/// Returns a line such as `mem: 32 -> 64` for each setting that differs. The keys are those of the
-/// short form if that can express both definitions, and else those of Marathon or Chronos.
+/// One way in which two definitions differ.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum Difference {
+    /// A setting has another value.
+    Value {
+        /// The setting, such as `env.MODE` or `ports(0).publish`.
+        path: String,
+        /// Its former value, or `null`.
+        old: Value,
+        /// Its new value, or `null`.
+        new: Value,
+    },
+    /// A setting has another value, which is not shown.
+    Changed {
+        /// The setting.
+        path: String,
+    },
+    /// A difference in files, or in rules that no key shows. Its text has no value of a setting.
+    Other {
+        /// The difference in words.
+        text: String,
+    },
+}
+
+impl fmt::Display for Difference {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Value { path, old, new } => write!(f, "{path}: {} -> {}", shown(old), shown(new)),
+            Self::Changed { path } => write!(f, "{path}: changed"),
+            Self::Other { text } => f.write_str(text),
+        }
+    }
+}
+
+fn shown(value: &Value) -> String {
+    match (value, duration(value)) {
+        (_, Some(duration)) => format!("{duration:?}"),
+        (Value::Null, _) => "none".to_owned(),
+        _ => value.to_string(),
+    }
+}
+
+fn duration(value: &Value) -> Option<Duration> {
+    value
+        .get("nanos")
+        .and_then(|_| serde_json::from_value(value.clone()).ok())
+}
+
+/// Returns a line such as `mem: 32 -> 64` for each [`Difference`].
 pub fn differences(old: &Spec, new: &Spec) -> Vec<String> {
-    let digests = [old, new].map(|it| Some(it.task.resolved_image()?.image.digest()));
-    let (old, new) = (old.as_written(), new.as_written());
-    let mut new = as_successor(&old, &new);
-    let mut old = old.into_owned();
-    let [before, after] = [&mut old, &mut new].map(|it| std::mem::take(&mut it.task.files));
-    let [expanded, expands] = [&mut old, &mut new].map(|it| {
-        let usual = it.task.refers_to_addresses();
-        std::mem::replace(&mut it.task.expands_addresses, usual)
-    });
-    let mut lines = of_settings(&old, &new);
-    if expands && !expanded && lines.is_empty() {
-        lines.push(
-            "${NAME} takes the variables of uses and ports, from the next start of an instance"
-                .to_owned(),
-        );
+    let all = Difference::between(old, new);
+    all.iter().map(ToString::to_string).collect()
+}
+
+impl Difference {
+    /// Compares two definitions. The paths are those of the short form if that can express both, and else those of
+    /// Marathon or Chronos.
+    pub fn between(old: &Spec, new: &Spec) -> Vec<Self> {
+        let digests = [old, new].map(|it| Some(it.task.resolved_image()?.image.digest()));
+        let (old, new) = (old.as_written(), new.as_written());
+        let mut new = as_successor(&old, &new);
+        let mut old = old.into_owned();
+        let [before, after] = [&mut old, &mut new].map(|it| std::mem::take(&mut it.task.files));
+        let [expanded, expands] = [&mut old, &mut new].map(|it| {
+            let usual = it.task.refers_to_addresses();
+            std::mem::replace(&mut it.task.expands_addresses, usual)
+        });
+        let (values, mut lines) = (of_settings(&old, &new), Vec::new());
+        if expands && !expanded && values.is_empty() {
+            lines.push(
+                "${NAME} takes the variables of uses and ports, from the next start of an instance"
+                    .to_owned(),
+            );
+        }
+        if expanded && !expands && new.task.expands_addresses {
+            lines.push("expand: true -> false, from the next start of an instance".to_owned());
+        }
+        if let [Some(before), Some(after)] = digests
+            && before != after
+        {
+            lines.push(format!(
+                "image's digest: {before:.SHOWN_DIGEST_CHARS$} -> {after:.SHOWN_DIGEST_CHARS$}"
+            ));
+        }
+        lines.extend(short::files::differences(&before, &after));
+        lines.extend(of_image_rules(&old, &new).map(str::to_owned));
+        let others = lines.into_iter().map(|text| Self::Other { text });
+        values.into_iter().chain(others).collect()
     }
-    if expanded && !expands && new.task.expands_addresses {
-        lines.push("expand: true -> false, from the next start of an instance".to_owned());
-    }
-    if let [Some(before), Some(after)] = digests
-        && before != after
-    {
-        lines.push(format!(
-            "image's digest: {before:.SHOWN_DIGEST_CHARS$} -> {after:.SHOWN_DIGEST_CHARS$}"
-        ));
-    }
-    lines.extend(short::files::differences(&before, &after));
-    lines.extend(of_image_rules(&old, &new).map(str::to_owned));
-    lines
 }
 
 /// No key shows these rules, and a change of any other setting can switch them.
@@ -73,7 +133,7 @@ fn of_image_rules(old: &Spec, new: &Spec) -> Option<&'static str> {
     }
 }
 
-fn of_settings(old: &Spec, new: &Spec) -> Vec<String> {
+fn of_settings(old: &Spec, new: &Spec) -> Vec<Difference> {
     if old == new {
         return Vec::new();
     }
@@ -139,22 +199,27 @@ fn as_successor(old: &Spec, new: &Spec) -> Spec {
     new
 }
 
-fn compare(old: &Spec, new: &Spec, flat: impl Fn(&Spec) -> Flat) -> Vec<String> {
+fn compare(old: &Spec, new: &Spec, flat: impl Fn(&Spec) -> Flat) -> Vec<Difference> {
     let (old, new) = (flat(old), flat(new));
     let paths: BTreeSet<_> = old.keys().chain(new.keys()).collect();
     let changed = paths.into_iter().filter(|it| old.get(*it) != new.get(*it));
-    let line = |path: &String| {
-        let [old, new] = [&old, &new].map(|it| it.get(path).map_or("none", String::as_str));
-        match old.chars().count().max(new.chars().count()) > MAX_SHOWN_CHARS {
-            true => format!("{path}: changed"),
-            false => format!("{path}: {old} -> {new}"),
+    let difference = |path: &String| {
+        let [old, new] = [&old, &new].map(|it| it.get(path).cloned().unwrap_or_default());
+        let (is_long, path) = (
+            |it| shown(it).chars().count() > MAX_SHOWN_CHARS,
+            path.clone(),
+        );
+        if is_long(&old) || is_long(&new) {
+            Difference::Changed { path }
+        } else {
+            Difference::Value { path, old, new }
         }
     };
-    changed.map(line).collect()
+    changed.map(difference).collect()
 }
 
 /// The value of each setting, by its path.
-type Flat = BTreeMap<String, String>;
+type Flat = BTreeMap<String, Value>;
 
 fn flat(value: &Value) -> Flat {
     let mut settings = Flat::new();
@@ -185,11 +250,8 @@ fn flatten(path: &str, value: &Value, settings: &mut Flat) {
         (_, "Shell" | "Text" | "Fixed" | "Schedule") => path.to_owned(),
         _ => format!("{path}.{key}"),
     };
-    let duration: Option<Duration> = value
-        .get("nanos")
-        .and_then(|_| serde_json::from_value(value.clone()).ok());
-    match (value, duration) {
-        (_, Some(duration)) => _ = settings.insert(path.to_owned(), format!("{duration:?}")),
+    match (value, duration(value)) {
+        (_, Some(_)) => _ = settings.insert(path.to_owned(), value.clone()),
         (Value::Null, _) => {}
         _ if path == "container.docker_defaults" || path == "stopped" => {}
         _ if path == "edition" || path.ends_with(".task.edition") => {}
@@ -203,6 +265,6 @@ fn flatten(path: &str, value: &Value, settings: &mut Flat) {
                 flatten(&format!("{path}({index})"), item, settings);
             }
         }
-        _ => _ = settings.insert(path.to_owned(), value.to_string()),
+        _ => _ = settings.insert(path.to_owned(), value.clone()),
     }
 }

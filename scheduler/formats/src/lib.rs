@@ -28,7 +28,7 @@ mod variables;
 mod written;
 
 pub use definitions::{Definition, Definitions, GroupKeys, Settings};
-pub use difference::differences;
+pub use difference::{Difference, differences};
 pub use document::{Document, MAX_DOCUMENT_BYTES, SyntaxError, tree};
 pub use finding::{Finding, Origins};
 pub use shown::{Shown, service_file};

@@ -1,6 +1,7 @@
 //! Summaries for people. The scheduler's own API sends them, and commands and pages show them.
 
 mod addresses;
+mod edits;
 mod evacuation;
 mod history;
 mod network_faults;
@@ -26,8 +27,9 @@ use serde::{Deserialize, Serialize};
 use task_names::shown_in;
 
 pub use addresses::{InstanceAddresses, PortAddress};
+pub use edits::{Edit, EditEffect};
 pub use evacuation::Evacuation;
-pub use history::VersionStatus;
+pub use history::{VersionResult, VersionStatus};
 pub use reasons::Demand;
 pub use volume_moves::MoveStatus;
 pub use volumes::{CopyAtStake, VolumeStatus};
@@ -117,6 +119,9 @@ pub struct Status {
     pub published_udp: Vec<u16>,
     /// Its ports with `loopback` or `mode: host`, with their machines, such as `127.0.0.1:5432 on node1`.
     pub loopback: Vec<String>,
+    /// The groups whose networks it joins as a guest, each with its name there.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub further_networks: BTreeMap<String, String>,
     /// A job's schedule or parents.
     pub trigger: Option<String>,
     /// The time of a job's next run.
@@ -235,6 +240,9 @@ pub struct Receipt {
     /// The path and the text of each warning. The first lines of `changes` repeat them, for earlier commands.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<(String, String)>,
+    /// The effect on each definition that the request had. The last lines of `changes` word them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub edits: Vec<Edit>,
 }
 
 /// The answer to a request for a one-off container.
@@ -398,6 +406,7 @@ impl Status {
             published: addresses::published(workload, Protocol::Tcp),
             published_udp: addresses::published(workload, Protocol::Udp),
             loopback: addresses::loopback(workload),
+            further_networks: addresses::further_networks(workload),
             trigger: spec.job().map(trigger),
             next_run: workload.runs.next.map(|it| it.to_string()),
             last_failure: failure(workload),

@@ -48,6 +48,20 @@ pub(super) fn check_words(
     }
 }
 
+/// Refuses a first word that was meant as a flag. No shell would run it.
+pub(super) fn check_first_word(words: &[String]) -> Result<(), String> {
+    let Some(first) = words.first().filter(|it| it.starts_with('-')) else {
+        return Ok(());
+    };
+    let advice = match first.get(..2) {
+        Some("-d") => "To leave the commands to the cluster, give --detach",
+        Some("-e") => "For a variable, give --env=NAME=VALUE",
+        Some("-j" | "-P") => "For a limit, give --at_most=N",
+        _ => "Flags begin with two dashes; see --help",
+    };
+    Err(format!("There is no flag {first}. {advice}"))
+}
+
 /// Returns whether the user has put the whole command in quotes.
 fn is_quoted(words: &[String]) -> bool {
     matches!(words, [only] if only.contains(' '))
@@ -56,15 +70,7 @@ fn is_quoted(words: &[String]) -> bool {
 /// Returns a warning if the words of a shell command have the syntax of GNU parallel or xargs, or have lost a flag.
 pub(super) fn about_words(words: &[String], late_flags: &[String]) -> Option<String> {
     let first = words.first()?;
-    if first.starts_with("-j") || first.starts_with("-P") {
-        Some(format!(
-            "{first} is taken as the start of the command. For a limit, give --at_most=N"
-        ))
-    } else if first.starts_with('-') {
-        Some(format!(
-            "{first} is taken as the start of the command. Flags begin with two dashes; see --help"
-        ))
-    } else if let Some(flag) = late_flags.first().filter(|_| !is_quoted(words)) {
+    if let Some(flag) = late_flags.first().filter(|_| !is_quoted(words)) {
         let name = flag.split('=').next().unwrap_or(flag);
         Some(format!(
             "{name} is taken as a flag of `mesos run`, and {first} doesn't get it. Write it before the command, or write -- \
@@ -160,8 +166,9 @@ mod tests {
     #[test]
     fn the_habits_of_gnu_parallel_get_a_warning() {
         let doubt = |text, flags| about_words(&words(text), &words(flags));
-        assert!(doubt("-j4 gzip {}", "").unwrap().contains("--at_most"));
-        assert!(doubt("-k gzip {}", "").unwrap().contains("--help"));
+        let refusal = |text| check_first_word(&words(text)).unwrap_err();
+        assert!(refusal("-j4 gzip {}").contains("--at_most"));
+        assert!(refusal("-k gzip {}").contains("--help"));
         assert!(doubt("gzip ::: a b", "").unwrap().contains("--each_line"));
         assert!(
             doubt("./work {}", "--log=a")

@@ -272,6 +272,9 @@ pub(crate) fn read_list(
         return Err(USAGE.into());
     }
     let has_inputs = flags.is_given("each_line") || flags.is_given("array");
+    if !flags.is_rest_verbatim() {
+        doubts::check_first_word(words)?;
+    }
     doubts::check_words(words, flags.within_rest(), has_inputs)?;
     if let Some(doubt) =
         doubts::about_words(words, flags.within_rest()).filter(|_| !flags.is_rest_verbatim())

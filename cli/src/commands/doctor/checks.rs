@@ -146,9 +146,13 @@ fn services(facts: &Facts) -> Vec<Finding> {
     let (mut closed, mut crashing) = (Vec::new(), Vec::new());
     let mut cut_off = Vec::new();
     let (mut starved, mut uneven) = (Vec::new(), Vec::new());
+    let mut failed_jobs = Vec::new();
     for status in &facts.survey.workloads {
         starved.extend(status.is_starved.then(|| (status, status.summary.clone())));
         cut_off.extend(status.network_fault.clone().map(|fault| (status, fault)));
+        if status.is_job && status.trigger.is_some() && status.is_troubled && !status.is_starved {
+            failed_jobs.push((status, status.summary.clone()));
+        }
         let Some(it) = status.availability else {
             continue;
         };
@@ -190,6 +194,7 @@ fn services(facts: &Facts) -> Vec<Finding> {
     report(Level::Fail, "No instance is available", &down, why);
     report(Level::Fail, "A published port may not work", &closed, why);
     report(Level::Fail, "A private network may not work", &cut_off, why);
+    report(Level::Warn, "A scheduled job fails", &failed_jobs, why);
     report(Level::Warn, "Instances keep ending", &crashing, why);
     report(Level::Warn, "Short of instances", &short, why);
     report(Level::Warn, "Waiting for room", &starved, why);

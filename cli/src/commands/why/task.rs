@@ -4,6 +4,7 @@ use std::error::Error;
 use std::fmt::Write as _;
 
 use client::cluster::{Cluster, ClusterError};
+use messages::v1::task_status::Reason;
 use messages::v1::{Task, TaskState};
 use model::task_reason;
 use model::task_state::TaskStateExt as _;
@@ -50,6 +51,12 @@ pub(super) async fn explain_task(cluster: &Cluster, task: &Task) -> Result<Strin
     match task.statuses.last() {
         Some(status) => writeln!(text, "{}", polish(&task_reason::describe(status)))?,
         None => writeln!(text, "{}.", task_reason::state_text(task.state()))?,
+    }
+    let reason = task.statuses.last().map(|it| it.reason());
+    if reason == Some(Reason::ContainerLimitationMemory) && TaskName::of(task).is_some() {
+        text.push_str(
+            "To give it more, raise `mem` in its file, or `limits` or `mem_limit` if it has one.\n",
+        );
     }
     let agents = cluster.agents().await?.agents;
     let agent = agents.iter().find(|agent| {

@@ -12,7 +12,7 @@ use clap::Args;
 use client::cluster::Cluster;
 use scheduler_compose::{Destination, Options, Project, Translation};
 use scheduler_formats::service_file;
-use scheduler_formats::status::{Receipt, Status, VolumeStatus};
+use scheduler_formats::status::{Status, VolumeStatus};
 use tokio::time::timeout;
 
 use self::secrets::Secrets;
@@ -75,18 +75,6 @@ fn current_dir() -> io::Result<PathBuf> {
     let named = env::var_os("PWD").map(PathBuf::from);
     let is_same = |it: &PathBuf| it.is_absolute() && it.canonicalize().is_ok_and(|it| it == real);
     Ok(named.filter(is_same).unwrap_or(real))
-}
-
-/// Takes the values out of the lines that show changed variables, because they are often passwords from `.env`.
-pub(super) fn hide_variables(mut receipt: Receipt) -> Receipt {
-    let hide = |line: &str| match line.split_once(": ") {
-        Some((key, _)) if key.starts_with("  env.") => format!("{key}: changed"),
-        _ => line.to_owned(),
-    };
-    for change in &mut receipt.changes {
-        *change = change.lines().map(hide).collect::<Vec<_>>().join("\n");
-    }
-    receipt
 }
 
 /// A project's group, with all that the scheduler has of it.

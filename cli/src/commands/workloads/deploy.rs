@@ -9,11 +9,12 @@ use scheduler_formats::Definitions;
 use scheduler_formats::status::{Receipt, Status};
 use serde_json::Value;
 
-use super::compose::{ComposeArguments, Group, hide_variables};
+use super::compose::{ComposeArguments, Group};
 use super::disk::Disk;
 use super::left_files;
 use super::rollout::Watch;
 use super::sources::{SourceArguments, Sources, refuse};
+use crate::commands::own_team;
 use crate::output::status::headline;
 use crate::output::{note, print_hint, print_text};
 use crate::scheduler::{Scheduler, SchedulerError, Workloads as _, owners, teams};
@@ -43,11 +44,20 @@ impl Deploy {
         if self.sources.are_compose(&disk).map_err(|it| refuse([it]))? {
             return self.run_compose(cluster, &disk).await;
         }
-        let sources = self.with_flags(self.sources.read(&disk).map_err(refuse)?);
+        let mut sources = self.with_flags(self.sources.read(&disk).map_err(refuse)?);
         if self.compose.are_given() {
             return Err("--project-name, --profile, --env-file and --print need a Compose file, with a service below `services`: name one, or a folder with a compose.yaml".into());
         }
-        let found = sources.check()?;
+        let mut found = sources.check()?;
+        if found.workloads.iter().any(|it| it.name.group().is_none())
+            && let Some(team) = own_team::only(cluster).await
+        {
+            let existing = Scheduler::optional(cluster)
+                .get::<Vec<Status>>("workloads")
+                .await;
+            sources.move_below(&team, &existing.unwrap_or_default());
+            found = sources.parse()?;
+        }
         let names = found.workloads.iter().map(|it| it.name.as_str());
         let scheduler = &owners::for_deployment(cluster, names).await?;
         if !self.dry_run {
@@ -81,17 +91,14 @@ impl Deploy {
             )
             .await?;
         if self.dry_run {
-            return self
-                .follow(scheduler, &sources, &found, hide_variables(trial))
-                .await;
+            return self.follow(scheduler, &sources, &found, trial).await;
         }
         send_uploads(scheduler, &sources, &found).await?;
         secrets.store(scheduler).await?;
         let receipt = self
             .submit(scheduler, &sources, &sources.definitions, false)
             .await?;
-        self.follow(scheduler, &sources, &found, hide_variables(receipt))
-            .await?;
+        self.follow(scheduler, &sources, &found, receipt).await?;
         secrets.prune(scheduler).await;
         Ok(())
     }
@@ -150,8 +157,11 @@ impl Deploy {
         for (path, text) in &receipt.warnings {
             note(&format!("warning: {}", sources.describe(path, text)));
         }
-        let changes = receipt.changes.iter().skip(receipt.warnings.len());
-        for line in sources.summary.iter().chain(changes) {
+        for line in sources
+            .summary
+            .iter()
+            .chain(&sources.word_changes(&receipt))
+        {
             print_text(&format!("{line}\n"))?;
         }
         if self.dry_run {

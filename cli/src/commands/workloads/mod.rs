@@ -28,6 +28,7 @@ use clap::Subcommand;
 use client::cluster::Cluster;
 use scheduler_core::Name;
 
+use super::own_team::Relative;
 use crate::batches::precedence::find_to_change;
 use crate::scheduler::{Scheduler, owners};
 
@@ -88,6 +89,26 @@ impl Command {
             Self::Rebalance(rebalance::Rebalance { name: Some(name) }) => (name, true),
             Self::State(state::Command::Adopt { name, .. }) => (name, true),
             _ => return None,
+        })
+    }
+
+    /// Returns the name that the user has given.
+    pub(super) fn name_mut(&mut self) -> Option<&mut dyn Relative> {
+        Some(match self {
+            Self::Status(command) => command.name_mut()?,
+            Self::Show(command) => &mut command.name,
+            Self::History(command) => &mut command.name,
+            Self::Addresses(command) => &mut command.subject,
+            Self::Scale(command) => &mut command.name,
+            Self::Stop(command) | Self::Start(command) => &mut command.name,
+            Self::Restart(command) => &mut command.subject,
+            Self::Promote(command) => &mut command.name,
+            Self::Rollback(command) => &mut command.name,
+            Self::Remove(command) => &mut command.name,
+            Self::Abandon(command) => &mut command.name,
+            Self::Trigger(command) => &mut command.name,
+            Self::Rebalance(command) => command.name.as_mut()?,
+            Self::Deploy(_) | Self::Secret(_) | Self::State(_) => return None,
         })
     }
 

@@ -6,7 +6,10 @@ use std::{fs, io};
 
 use clap::Args;
 use scheduler_compose::{Files as _, Origins, Translation, is_compose};
-use scheduler_formats::{Definitions, Document, Finding, MAX_DOCUMENT_BYTES, Variables};
+use scheduler_formats::status::{Edit, Receipt, Status};
+use scheduler_formats::{
+    Definitions, Difference, Document, Finding, MAX_DOCUMENT_BYTES, Variables,
+};
 use serde_json::Value;
 
 use super::disk::Disk;
@@ -270,8 +273,54 @@ impl Sources {
         for warning in &self.warnings {
             note(&format!("warning: {warning}"));
         }
+        self.parse()
+    }
+
+    pub(super) fn parse(&self) -> Result<Definitions, String> {
         scheduler_formats::read(&self.definitions)
             .map_err(|all| refuse(all.iter().map(|it| self.describe(&it.path, &it.message))))
+    }
+
+    /// Words the changes in a receipt. Those of a Compose project show no value that may have come from `.env`.
+    pub(super) fn word_changes(&self, receipt: &Receipt) -> Vec<String> {
+        let worded = receipt.changes.iter().skip(receipt.warnings.len());
+        let Places::Compose(origins) = &self.places else {
+            return worded.cloned().collect();
+        };
+        // A scheduler of release 1.13 sends only words. Their first lines have no values.
+        if receipt.edits.is_empty() {
+            return worded
+                .filter_map(|it| Some(it.lines().next()?.to_owned()))
+                .collect();
+        }
+        let without_secrets = |mut edit: Edit| {
+            for difference in &mut edit.differences {
+                // Nothing tells where the former value came from, so any text may be a password.
+                if let Difference::Value { path, old, new } = difference
+                    && (origins.has_variables(edit.name.as_str(), path)
+                        || (path != "image" && (old.is_string() || new.is_string())))
+                {
+                    *difference = Difference::Changed { path: path.clone() };
+                }
+            }
+            edit.to_string()
+        };
+        receipt.edits.iter().cloned().map(without_secrets).collect()
+    }
+
+    /// Puts the services and jobs that have no group into a team, unless the scheduler has them as they are named.
+    pub(super) fn move_below(&mut self, team: &str, existing: &[Status]) {
+        for definition in self.definitions.as_array_mut().into_iter().flatten() {
+            for key in ["service", "job"] {
+                if let Some(Value::String(name)) = definition.get_mut(key)
+                    && !name.contains('/')
+                    && name != team
+                    && existing.iter().all(|it| it.name != *name)
+                {
+                    *name = format!("{team}/{name}");
+                }
+            }
+        }
     }
 
     /// Describes a refusal of the scheduler that has no path. Returns `None` if there is nothing to add.

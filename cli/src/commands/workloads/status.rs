@@ -72,6 +72,13 @@ impl Show {
         }
     }
 
+    pub(super) const fn name_mut(&mut self) -> Option<&mut Name> {
+        match &mut self.subject {
+            Some(Subject::Named(name)) => Some(name),
+            _ => None,
+        }
+    }
+
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
         if !self.word.is_empty() {
             return words::print(scheduler.cluster, &self.word).await;

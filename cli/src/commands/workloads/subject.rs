@@ -4,6 +4,7 @@ use std::str::FromStr;
 
 use scheduler_core::{BadName, Name};
 
+use crate::commands::own_team::Relative;
 use crate::scheduler::owners::workload_of;
 
 /// A service, job or group, or one of its instances or runs.
@@ -23,6 +24,17 @@ impl FromStr for Subject {
             name: workload_of(text)?,
             instance: text.contains('@').then(|| text.to_owned()),
         })
+    }
+}
+
+impl Relative for Subject {
+    fn text(&self) -> &str {
+        self.name.as_str()
+    }
+
+    fn move_below(&mut self, team: &str) {
+        self.name.move_below(team);
+        self.instance.iter_mut().for_each(|it| it.move_below(team));
     }
 }
 

@@ -2,7 +2,7 @@
 
 use scheduler_core::spec::Spec;
 use scheduler_core::state::{FinishedRun, Revision, RunResult};
-use scheduler_formats::status::VersionStatus;
+use scheduler_formats::status::{VersionResult, VersionStatus};
 use webui::{Button, Cell, Column, Key, Listing, Table, any_contains};
 
 use super::workload::Subject;
@@ -10,14 +10,6 @@ use super::{ago, seconds};
 
 /// Maximum number of differences that are shown of a version.
 const MAX_CHANGES: usize = 12;
-
-/// The beginnings of a version's outcomes, each with its word in the style sheet.
-const OUTCOMES: [(&str, &str); 4] = [
-    ("in progress", "in_progress"),
-    ("succeeded", "succeeded"),
-    ("cancelled", "cancelled"),
-    ("failed", "failed"),
-];
 
 struct Version<'a> {
     subject: &'a Subject<'a>,
@@ -28,22 +20,22 @@ struct Version<'a> {
 }
 
 impl Version<'_> {
-    /// Returns its outcome. A job's versions have none, and old deployments are forgotten.
+    /// Returns its outcome as the style sheet names it. A job's versions have none, and old deployments are forgotten.
     fn word(&self) -> &'static str {
-        let outcome = self.status.outcome.as_deref().unwrap_or_default();
-        let found = OUTCOMES
-            .iter()
-            .find(|(start, _)| outcome.starts_with(start));
-        found.map_or("unknown", |(_, word)| word)
+        match self.status.result {
+            Some(VersionResult::InProgress) => "in_progress",
+            Some(VersionResult::Succeeded) => "succeeded",
+            Some(VersionResult::Cancelled) => "cancelled",
+            Some(VersionResult::Failed { .. }) => "failed",
+            None => "unknown",
+        }
     }
 
     fn outcome(&self) -> Cell {
-        let reason = self
-            .status
-            .outcome
-            .as_deref()
-            .and_then(|it| it.split_once(": "));
-        Cell::state(self.word()).with_note(reason.map_or("", |(_, reason)| reason))
+        match &self.status.result {
+            Some(VersionResult::Failed { reason }) => Cell::state(self.word()).with_note(reason),
+            _ => Cell::state(self.word()),
+        }
     }
 
     fn name(&self) -> Cell {

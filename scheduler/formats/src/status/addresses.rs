@@ -97,6 +97,14 @@ pub(super) fn loopback(workload: &Workload) -> Vec<String> {
     hosts.into_iter().map(describe).collect()
 }
 
+pub(super) fn further_networks(workload: &Workload) -> BTreeMap<String, String> {
+    let groups = workload.spec().further_networks().iter();
+    let named = groups.flat_map(|it| workload.name.host_name_in(it).map(|name| (it, name)));
+    named
+        .map(|(group, name)| (group.to_string(), name.to_string()))
+        .collect()
+}
+
 impl Status {
     /// Returns the words for all its published ports, such as `port 53, 53/udp of every agent`.
     pub fn published_text(&self) -> Option<String> {

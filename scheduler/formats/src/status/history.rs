@@ -1,6 +1,7 @@
 //! The versions of a workload, for `mesos history`.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use scheduler_core::state::{Outcome, Revision, Stage, State, Workload};
 use serde::{Deserialize, Serialize};
@@ -17,8 +18,38 @@ pub struct VersionStatus {
     pub author: Option<String>,
     /// The end of its rollout, such as `succeeded`. `None` for a job that no deployment has run, and if it is not known.
     pub outcome: Option<String>,
+    /// The same end as a fact. Earlier releases don't send it.
+    pub result: Option<VersionResult>,
     /// Its differences from the version before it.
     pub changes: Vec<String>,
+}
+
+/// The end of a version's rollout.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "state", rename_all = "snake_case")]
+pub enum VersionResult {
+    /// It has not ended.
+    InProgress,
+    /// All its instances became available.
+    Succeeded,
+    /// A user, or a newer version, has ended it.
+    Cancelled,
+    /// It has failed.
+    Failed {
+        /// The cause, in words.
+        reason: String,
+    },
+}
+
+impl fmt::Display for VersionResult {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::InProgress => f.write_str("in progress"),
+            Self::Succeeded => f.write_str("succeeded"),
+            Self::Cancelled => f.write_str("cancelled"),
+            Self::Failed { reason } => write!(f, "failed: {reason}"),
+        }
+    }
 }
 
 impl VersionStatus {
@@ -39,7 +70,8 @@ impl VersionStatus {
             Self {
                 version: it.version.to_string(),
                 author: (it.author.clone()).or(is_revert.then(|| "the scheduler".to_owned())),
-                outcome: outcome(workload, it),
+                outcome: result(workload, it).map(|it| it.to_string()),
+                result: result(workload, it),
                 changes: before.map_or_else(Vec::new, |before| changes(before, it)),
             }
         };
@@ -67,12 +99,14 @@ fn changes(before: &Revision, revision: &Revision) -> Vec<String> {
     }
 }
 
-fn outcome(workload: &Workload, revision: &Revision) -> Option<String> {
+fn result(workload: &Workload, revision: &Revision) -> Option<VersionResult> {
     let is_open = revision.version == workload.current.version && workload.stage != Stage::Done;
     Some(match workload.outcomes.get(&revision.version) {
-        None => is_open.then_some("in progress")?.to_owned(),
-        Some(Outcome::Succeeded) => "succeeded".to_owned(),
-        Some(Outcome::Cancelled) => "cancelled".to_owned(),
-        Some(Outcome::Failed { reason, .. }) => format!("failed: {reason}"),
+        None => is_open.then_some(VersionResult::InProgress)?,
+        Some(Outcome::Succeeded) => VersionResult::Succeeded,
+        Some(Outcome::Cancelled) => VersionResult::Cancelled,
+        Some(Outcome::Failed { reason, .. }) => VersionResult::Failed {
+            reason: reason.clone(),
+        },
     })
 }

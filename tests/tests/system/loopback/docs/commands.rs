@@ -18,7 +18,9 @@ fn names<'a>(pattern: &str, text: &'a str) -> BTreeSet<&'a str> {
 
 #[test]
 fn the_page_lists_the_commands_of_the_help() {
-    let help = Command::new(program("mesos")).arg("--help").output();
+    let help = Command::new(program("mesos"))
+        .args(["help", "all"])
+        .output();
     let help = String::from_utf8(help.unwrap().stdout).unwrap();
     let (help, _) = help.split_once("Options:").unwrap();
     let commands = names(r"(?m)^  ([a-z]+) ", help);

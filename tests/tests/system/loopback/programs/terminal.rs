@@ -113,7 +113,7 @@ fn help_and_tables_fit_and_a_shortened_id_is_accepted() {
         assert!(text.lines().all(fits), "{text}");
         text
     };
-    assert!(shown(&["--help"], "MESOS_SECRET.").contains("Operate machines:"));
+    assert!(shown(&["--help"], "MESOS_SECRET.").contains("Daily work:"));
     shown(&["deploy", "--help"], "--help");
     shown(&["run", "--help"], "--[no-]version");
 

@@ -159,6 +159,14 @@ fn a_project_is_tried_stored_printed_and_changed() {
     assert_has(&tried, "`mesos remove shop/Web` removes it");
     assert_has(&tried, "`mesos scale shop/db 1` starts it");
     assert_has(&tried, "  env.PASSWORD: changed");
+    write(".env", "PASSWORD=hunter5");
+    write(
+        "compose.yaml",
+        "services: {db: {image: 'db:$PASSWORD', command: [serve, $PASSWORD]}}",
+    );
+    let tried = mesos(0, "deploy --dry-run -p shop compose.yaml");
+    assert_has(&tried, "  image: changed");
+    assert!(!tried.contains("hunter"), "{tried}");
     assert_has(&mesos(1, "status migrate"), "Did you mean 'shop/migrate'?");
 }
 

@@ -9,6 +9,7 @@ pub(crate) mod drains;
 mod files;
 mod group_volumes;
 mod groups;
+mod guesses;
 mod imports;
 mod mistakes;
 mod names;

@@ -1,0 +1,73 @@
+//! Translates the command lines that users of Docker, kubectl and Nomad try first. None of them has another meaning here.
+
+use std::env;
+use std::ffi::OsString;
+
+use clap::Command;
+
+/// The words by which other programs ask a noun for its list.
+const LIST_WORDS: [&str; 2] = ["list", "ls"];
+
+/// Nouns of other programs, with our command for their list.
+const NOUNS: [(&str, &str); 8] = [
+    ("service", "status"),
+    ("services", "status"),
+    ("job", "status"),
+    ("jobs", "status"),
+    ("secrets", "secret"),
+    ("volume", "volumes"),
+    ("node", "agents"),
+    ("nodes", "agents"),
+];
+
+/// The variables from which the programs `mesos-services` and `mesos-jobs` may take their file.
+const PROGRAM_VARIABLES: [&str; 2] = ["MESOS_SERVICES", "MESOS_JOBS"];
+
+/// Returns our words for a command line, which begins with the program. The error is advice for the user.
+pub(super) fn translate(
+    mut words: Vec<OsString>,
+    mesos: &Command,
+) -> Result<Vec<OsString>, &'static str> {
+    let start = match words.get(1).and_then(|it| it.to_str()) {
+        Some("--master") => 3,
+        Some(flag) if flag.starts_with("--master=") => 2,
+        _ => 1,
+    };
+    let mut own = words.split_off(start.min(words.len()));
+    let texts: Vec<_> = own
+        .iter()
+        .map(|it| it.to_str().unwrap_or_default())
+        .collect();
+    let is_list = |word: &&str| LIST_WORDS.contains(word);
+    let ours = |noun: &str| NOUNS.iter().find(|it| it.0 == noun).map(|it| it.1);
+    let has_file = PROGRAM_VARIABLES.iter().any(|it| env::var_os(it).is_some());
+    match texts[..] {
+        ["deploy", ..] => own.retain(|it| it != "-f"),
+        ["status", ref flags @ ..] if flags.iter().any(|it| matches!(*it, "--watch" | "-w")) => {
+            return Err(
+                "`watch mesos status` repeats the list, and `mesos top --watch` the use of resources.",
+            );
+        }
+        [noun] | [noun, "list" | "ls" | "status"] if !has_file && ours(noun).is_some() => {
+            own = ours(noun).into_iter().map(OsString::from).collect();
+        }
+        [noun, word, ..]
+            if is_list(&word) && mesos.find_subcommand(noun).is_some_and(lists_alone) =>
+        {
+            own.remove(1);
+        }
+        _ => {}
+    }
+    words.extend(own);
+    Ok(words)
+}
+
+/// Returns whether a command takes no name and needs no verb, as the nouns that list do.
+fn lists_alone(command: &Command) -> bool {
+    command.get_positionals().next().is_none()
+        && !command.is_subcommand_required_set()
+        && LIST_WORDS
+            .iter()
+            .all(|it| command.find_subcommand(it).is_none())
+        && (command.has_subcommands() || command.get_arguments().any(|it| it.get_id() == "json"))
+}

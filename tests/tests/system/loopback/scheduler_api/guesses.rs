@@ -1,0 +1,40 @@
+//! What users of Docker, kubectl and Nomad type does the same here, or names our command.
+
+use super::{ServiceCluster, assert_has};
+
+/// Each guess with its exit status, and a part of its output.
+const GUESSES: &[(&str, i32, &str)] = &[
+    ("services", 0, "web "),
+    ("jobs", 0, "web "),
+    ("service ls", 0, "web "),
+    ("job status", 0, "web "),
+    ("node ls", 0, "active"),
+    ("agents list", 0, "active"),
+    ("volumes list --json", 0, "["),
+    ("secrets", 0, "CHANGED"),
+    ("logs --tail 1 web", 0, ""),
+    ("deploy --dry-run -f -", 0, "web: unchanged"),
+    ("status --watch", 2, "`watch mesos status`"),
+    ("run -d --name=trial true", 1, "give --detach"),
+    ("run -it sh", 1, "There is no flag -it"),
+    ("up", 1, "`mesos deploy FILE`"),
+    ("apply -f web.yaml", 1, "`mesos deploy FILE`"),
+    ("down", 1, "`mesos stop NAME`"),
+    ("get pods", 1, "`mesos status`"),
+    ("describe web", 1, "`mesos why NAME`"),
+    ("rm web", 1, "`mesos remove NAME`"),
+];
+
+#[test]
+fn a_guess_works_or_names_our_command_and_runs_nothing_wrong() {
+    let (site, web) = (
+        ServiceCluster::start(21_800),
+        "service: web\ncommand: exec sleep 1000\n",
+    );
+    site.deploy(0, web);
+    for (words, status, part) in GUESSES {
+        let input = if words.starts_with("deploy") { web } else { "" };
+        assert_has(&site.mesos(*status, words, input), part);
+    }
+    assert_eq!(site.mesos(0, "ps", "").lines().count(), 2);
+}
