@@ -92,6 +92,15 @@ impl DescriptionHandler<'_> {
             it.generation = it.generation.max(description.generation);
             it.is_described = true;
         });
+        // The generation of an adopted copy is a guess, so it may itself be the later copy that another has named.
+        if let CopyState::Outdated(awaited) = &copy.state
+            && description.replaced_by.is_none()
+            && copy.generation < awaited.generation
+            && awaited.generation <= description.generation
+        {
+            self.store
+                .edit_volume(volume, |it| it.make_current(&copy.id));
+        }
         if let Some(successor) = successor {
             self.store
                 .edit_volume(volume, |it| it.record_successor(&copy.id, successor));

@@ -87,7 +87,7 @@ impl Rule for Clocks {
         })
     }
 
-    fn unmet(&self, expectation: &Expectation, _: &Report, truth: &Truth) -> Option<String> {
+    fn unmet(&self, expectation: &Expectation, report: &Report, truth: &Truth) -> Option<String> {
         let mut workloads = truth.plan.workloads.iter().enumerate();
         workloads.find_map(|(workload, it)| {
             it.job().filter(|it| it.trigger == Trigger::Periodic)?;
@@ -107,9 +107,10 @@ impl Rule for Clocks {
                 expectation.despite.is_some(),
                 "a lasting trouble may hold up a schedule",
             )];
+            let summary = report.statuses[workload].as_ref().map(|it| &it["summary"]);
             let has_stopped = !runs.any(|it| it.launch.run.is_some_and(|it| it.is_scheduled()));
             (!is_paused && truth.violates("clocks", has_stopped, &excuses))
-                .then(|| format!("the schedule of w{workload} has stopped"))
+                .then(|| format!("the schedule of w{workload} has stopped: {summary:?}"))
         })
     }
 }
