@@ -13,7 +13,7 @@ use crate::{Definition, Difference};
 pub struct Edit {
     /// The service or job.
     pub name: Name,
-    /// What happens to it.
+    /// The kind of change.
     pub effect: EditEffect,
     /// The differences from its present definition.
     pub differences: Vec<Difference>,

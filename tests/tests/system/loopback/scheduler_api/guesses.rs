@@ -1,4 +1,4 @@
-//! What users of Docker, kubectl and Nomad type does the same here, or names our command.
+//! The command lines of Docker, kubectl and Nomad do the same here, or name our command.
 
 use super::{ServiceCluster, assert_has};
 

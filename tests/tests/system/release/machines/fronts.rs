@@ -141,7 +141,7 @@ fn other_teams_join_only_the_front(server: &Machine) {
         as_bob(&format!("echo '{guest}' | mesos deploy --dry-run - 2>&1"))
     };
     server.wait_until(&format!(
-        "{} | grep 'use_services acme'",
+        "({} || true) | grep 'use_services acme'",
         join("acme/proxy")
     ));
     server.run("mesos teams allow rival use_services acme");
