@@ -1,5 +1,6 @@
 //! Measures a group's network beside the same path made by hand: a plain bridge on one machine, and bare WireGuard
-//! between two. It compares a member's way out with that of a container that has only the bridge. Only the kernel and `wireguard-go` carry the traffic, so debug builds give the same figures for it.
+//! between two. It compares a member's way out with that of a container that has only the bridge.
+//! Only the kernel and `wireguard-go` carry the traffic, so debug builds give the same figures for it.
 
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
