@@ -79,7 +79,7 @@ fn containers_work_behind_ufw_and_nftables_and_after_a_reload() {
 
     let printed = server.run(DEPLOY);
     for (warning, count) in [
-        ("warning: db: The image has data in /data", 1),
+        ("warning: db", 0),
         (
             "warning: deaf: The image exposes port 80, to which nothing leads",
             1,
@@ -93,7 +93,8 @@ fn containers_work_behind_ufw_and_nftables_and_after_a_reload() {
             "{warning}\n{printed}"
         );
     }
-    server.run("mesos status db | grep 'Warning: The image has data in /data'");
+    // The image's `VOLUME` gets a volume, so it needs no warning.
+    server.run("mesos volumes | grep db");
     server.run("! curl -sf --max-time 1 10.0.0.1:8001");
     check_passage(server, agent);
     server.wait_until(
