@@ -110,7 +110,21 @@ const KNOWN_FAILURES: &[KnownFailure] = &[
     without_digest(142),
     without_digest(144),
     without_digest(169),
+    above_limit(0),
+    above_limit(2),
+    above_limit(10),
+    above_limit(15),
+    above_limit(17),
 ];
+
+const fn above_limit(seed: u64) -> KnownFailure {
+    KnownFailure {
+        test: "scheduler::limits::one",
+        seed,
+        rule: "limits",
+        cause: "a scheduler that has not read the teams' limits yet accepts a request beyond them",
+    }
+}
 
 const fn without_digest(seed: u64) -> KnownFailure {
     KnownFailure {

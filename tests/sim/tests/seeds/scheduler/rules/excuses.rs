@@ -19,7 +19,6 @@ pub const EXCUSES: &[ExcuseCeiling] = &[
     ("doubt", "the stopped task was out of reach", 0.3),
     ("gates", "a canary may replace a lost or drained one", 0.2),
     ("gates", "the scheduler may have seen a surplus", 0.5),
-    ("limits", "a new leader may not have read the limits", 3.3),
     ("moves", "the agent, which would refuse the export, has lost its ID", 0.7),
     ("names", "the task or the client may be too new", 0.8),
     ("once", "a restore has lost the earlier start", 2.1),

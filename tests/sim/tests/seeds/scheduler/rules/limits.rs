@@ -1,19 +1,17 @@
 //! A request is refused exactly if it takes its team further above a limit.
 
-use std::time::Duration;
-
 use super::Rule;
 use crate::events::Event;
 use crate::scheduler::facts::{Change, Fact};
 use crate::scheduler::plan::{LIMITED, MAX_INSTANCES};
-use crate::scheduler::truth::{LAG, Truth};
+use crate::scheduler::truth::Truth;
 
 #[derive(Default)]
 pub struct Limits {
     /// The greatest count that was accepted. Instances may still hold that much.
     greatest: u32,
-    /// The count in the request that has no answer yet, and the time of that request.
-    asked: Option<(u32, Duration)>,
+    /// The count in the request that has no answer yet.
+    asked: Option<u32>,
 }
 
 impl Rule for Limits {
@@ -25,7 +23,7 @@ impl Rule for Limits {
         match event {
             Event::Fact(Fact::Asked(changes)) if truth.plan.has_limits => {
                 if let [(LIMITED, Change::Scale(count))] = changes[..] {
-                    self.asked = Some((count, truth.now));
+                    self.asked = Some(count);
                 }
                 None
             }
@@ -34,14 +32,10 @@ impl Rule for Limits {
                 is_broken.then(|| format!("{count} instances were refused"))
             }
             Event::Fact(Fact::Answered { is_accepted, .. }) => {
-                let (count, asked) = self.asked.take().filter(|_| *is_accepted)?;
+                let count = self.asked.take().filter(|_| *is_accepted)?;
                 let is_excess = count > MAX_INSTANCES.max(self.greatest);
                 self.greatest = self.greatest.max(count);
-                let excuses = [(
-                    !truth.is_calm_since(asked.saturating_sub(LAG)),
-                    "a new leader may not have read the limits",
-                )];
-                let is_broken = truth.violates("limits", is_excess, &excuses);
+                let is_broken = truth.violates("limits", is_excess, &[]);
                 is_broken.then(|| format!("{count} instances were accepted"))
             }
             _ => None,
