@@ -5,15 +5,46 @@ pub(crate) mod hints;
 pub(crate) mod hosted;
 pub(crate) mod status;
 
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::fmt::Write as _;
 use std::io::{self, IsTerminal as _, Write as _};
 
+use clap::Args;
 use messages::json;
 use serde::Serialize;
 
+use crate::table::table;
+
 /// Maximum number of items that a message names.
 const MAX_NAMED: usize = 10;
+
+/// The flag of a command that lists or shows something.
+#[derive(Debug, Clone, Copy, Default, Args)]
+pub(crate) struct Format {
+    /// Prints JSON.
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+impl Format {
+    /// Prints a table whose cells are all there is to know. In JSON, each row is an object with the titles as its keys.
+    pub(crate) fn print_table<const N: usize>(
+        self,
+        titles: [&str; N],
+        rows: &[[String; N]],
+    ) -> Result<(), Box<dyn Error>> {
+        if !self.json {
+            return print_text(&table(titles, rows));
+        }
+        let keys = titles.map(str::to_lowercase);
+        let objects: Vec<BTreeMap<_, _>> = rows
+            .iter()
+            .map(|row| keys.iter().zip(row).collect())
+            .collect();
+        print_pretty(&objects)
+    }
+}
 
 /// Writes to standard output. A reader that closes its end early, such as `head`, is no error.
 pub(crate) fn print(text: &[u8]) -> Result<(), Box<dyn Error>> {
@@ -39,6 +70,11 @@ pub(crate) fn print_json<T: Serialize>(value: &T) -> Result<(), Box<dyn Error>> 
     let mut text = json::to_json(value)?;
     text.push(b'\n');
     print(&text)
+}
+
+/// Writes a value as indented JSON.
+pub(crate) fn print_pretty(value: &impl Serialize) -> Result<(), Box<dyn Error>> {
+    print_text(&format!("{:#}\n", serde_json::to_value(value)?))
 }
 
 /// Writes a line that is not the command's result to standard error.

@@ -1,11 +1,10 @@
 //! Tables. In a pipe they are whole, and in a terminal they fit its width.
 //!
-//! A table that is too wide takes these steps until it fits:
+//! A terminal gets the column `ID` as ends that commands accept. A table that is too wide takes these steps until it fits:
 //!
-//! 1. It shortens the column `ID` to ends that commands accept.
-//! 2. It wraps long texts.
-//! 3. It hides columns, from the right and the state last, and names them below the table.
-//! 4. It cuts the names that users paste: the first column, `NAME`, `TASK` and `INSTANCE`.
+//! 1. It wraps long texts.
+//! 2. It hides columns, from the right and the state last, and names them below the table.
+//! 3. It cuts the names that users paste: the first column, `NAME`, `TASK` and `INSTANCE`.
 
 mod ids;
 #[cfg(test)]
@@ -102,6 +101,13 @@ impl Narrowing<'_> {
             Column::new(title, cells.collect(), self.kind(index, title))
         };
         let mut columns = Vec::from_iter(titles.into_iter().enumerate().map(column));
+        for column in columns
+            .iter_mut()
+            .filter(|it| limit.is_some() && it.kind == Kind::Id)
+        {
+            ids::shorten(&mut column.cells);
+            column.width = widest(column.title, &column.cells);
+        }
         let is_too_wide = |limit: &usize| total(columns.iter().map(|it| it.width)) > *limit;
         let Some(limit) = limit.filter(is_too_wide) else {
             return lines(&columns, rows.len());
@@ -127,10 +133,6 @@ impl Narrowing<'_> {
 
     /// Makes the columns fit. Returns the titles of those that it has removed.
     fn narrow<'a>(self, columns: &mut Vec<Column<'a>>, limit: usize) -> Vec<&'a str> {
-        for column in columns.iter_mut().filter(|it| it.kind == Kind::Id) {
-            ids::shorten(&mut column.cells);
-            column.width = widest(column.title, &column.cells);
-        }
         let needs_ids = columns
             .first()
             .is_some_and(|names| BTreeSet::from_iter(&names.cells).len() < names.cells.len());

@@ -66,7 +66,12 @@ pub(crate) fn needs(task: &spec::Task) -> Option<Needs> {
 
 pub(crate) fn definition(task: spec::Task, kind: Kind) -> Spec {
     let notes = BTreeMap::new();
-    Spec { task, kind, notes }
+    Spec {
+        task,
+        kind,
+        notes,
+        concealed: [].into(),
+    }
 }
 
 pub(crate) fn put(name: Name, spec: Spec) -> Change {
@@ -78,6 +83,7 @@ pub(crate) fn put(name: Name, spec: Spec) -> Change {
 pub(crate) fn revision(version: Version, spec: Spec) -> Arc<Revision> {
     let config = version;
     Arc::new(Revision {
+        number: None,
         unresolved: None,
         version,
         config,

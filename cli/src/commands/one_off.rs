@@ -6,7 +6,7 @@ use bytes::Bytes;
 use client::cluster::Cluster;
 use http::Method;
 use scheduler_core::Name;
-use scheduler_formats::status::{OneOff, Receipt};
+use scheduler_formats::status::{InstanceState, OneOff, Receipt};
 use tokio::time::sleep;
 
 use super::operator::POLL_INTERVAL;
@@ -72,7 +72,11 @@ async fn start(scheduler: &Scheduler<'_>, job: &Name) -> Result<TaskArguments, B
     let mut has_explained = false;
     loop {
         let status = scheduler.status(job).await?;
-        if let Some(running) = status.instances.iter().find(|it| it.state == "running") {
+        if let Some(running) = status
+            .instances
+            .iter()
+            .find(|it| it.state == InstanceState::Running)
+        {
             let framework = status.framework_id.unwrap_or_default().to_string();
             return Ok(TaskArguments::new(running.task_id.to_string(), framework));
         }
@@ -84,7 +88,7 @@ async fn start(scheduler: &Scheduler<'_>, job: &Name) -> Result<TaskArguments, B
         {
             return Err(format!("The container can't start: {reason}").into());
         }
-        if status.summary.contains("waiting") && !std::mem::replace(&mut has_explained, true) {
+        if status.is_blocked && !std::mem::replace(&mut has_explained, true) {
             note(&format!("{job} {}", status.summary));
         }
         sleep(POLL_INTERVAL).await;

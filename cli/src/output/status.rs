@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use scheduler_formats::status::{InstanceStatus, RunStatus, Status, VolumeStatus};
+use scheduler_formats::status::{InstanceState, InstanceStatus, RunStatus, Status, VolumeStatus};
 use task_names::shown_in;
 use webui::format::megabytes;
 
@@ -38,7 +38,7 @@ pub(crate) fn headline(status: &Status) -> String {
     let running = status
         .instances
         .iter()
-        .filter(|it| matches!(&*it.state, "healthy" | "running"));
+        .filter(|it| matches!(it.state, InstanceState::Healthy | InstanceState::Running));
     let addresses = running.filter_map(|it| it.addresses.first().filter(|it| it.contains(':')));
     let addresses = Vec::from_iter(addresses.cloned());
     let mut text = format!("{} {}", status.name, status.summary);
@@ -53,7 +53,12 @@ pub(crate) fn headline(status: &Status) -> String {
 
 pub(crate) fn details(status: &Status) -> String {
     let mut text = format!("{} {}\n", status.name, polish(&status.summary));
-    let earlier = Vec::from_iter(status.versions.iter().skip(1).take(MAX_HISTORY).cloned());
+    let earlier = status.versions.iter().skip(1).take(MAX_HISTORY);
+    let earlier: Vec<_> = earlier.map(|it| version_name(status, it)).collect();
+    let version = match version_name(status, &status.version) {
+        name if name == status.version => name,
+        number => format!("{number}, of {}", status.version),
+    };
     let joined = status.further_networks.iter();
     let joined = Vec::from_iter(joined.map(|(group, name)| format!("{group} as {name}")));
     let facts = [
@@ -64,7 +69,7 @@ pub(crate) fn details(status: &Status) -> String {
         ("when", status.trigger.clone()),
         ("next run", status.next_run.clone()),
         ("waits since", status.waiting_since.clone()),
-        ("version", Some(status.version.clone())),
+        ("version", Some(version)),
         ("earlier", (!earlier.is_empty()).then(|| earlier.join(", "))),
         (
             "last failure",
@@ -108,6 +113,15 @@ pub(crate) fn details(status: &Status) -> String {
     text
 }
 
+/// Returns the number of a version for a terminal. Scripts expect its time.
+fn version_name(status: &Status, time: &str) -> String {
+    let number = status
+        .version_numbers
+        .get(time)
+        .filter(|_| terminal::size().is_some());
+    number.map_or_else(|| time.to_owned(), u32::to_string)
+}
+
 fn instance_table(status: &Status) -> String {
     let rows = status.instances.iter();
     let rows = rows.map(|it| instance_row(&status.name, it));
@@ -116,15 +130,26 @@ fn instance_table(status: &Status) -> String {
         let titles = ["STATE", "ADDRESSES", "AGE", "VERSION", "INSTANCE", "TASK"];
         return table(titles, &Vec::from_iter(rows));
     }
-    let rows = rows
-        .map(|[state, addresses, age, version, name, _]| [name, state, addresses, age, version]);
-    let titles = ["INSTANCE", "STATE", "ADDRESSES", "AGE", "VERSION"];
+    let rows =
+        rows.zip(&status.instances)
+            .map(|([state, addresses, age, version, name, _], it)| {
+                let host = it.machine.clone().unwrap_or_default();
+                [
+                    name,
+                    state,
+                    host,
+                    addresses,
+                    age,
+                    version_name(status, &version),
+                ]
+            });
+    let titles = ["INSTANCE", "STATE", "HOST", "ADDRESSES", "AGE", "VERSION"];
     table(titles, &Vec::from_iter(rows))
 }
 
 fn instance_row(workload: &str, it: &InstanceStatus) -> [String; 6] {
     [
-        it.state.clone(),
+        it.state.word().to_owned(),
         it.addresses.join(" "),
         it.age.clone(),
         it.version.clone(),

@@ -282,9 +282,7 @@ fn describe(tasks: &Evacuation, errors: &[String]) -> String {
         ));
     }
     for (name, summary) in tasks.moving.iter().take(MAX_SHOWN) {
-        // The countdown alone is no news.
-        let state = summary.split(", next try").next().unwrap_or_default();
-        lines.push(format!("  {name} {state}"));
+        lines.push(format!("  {name} {summary}"));
     }
     if !tasks.runs.is_empty() {
         lines.push(format!("Waiting for the runs of: {}", some_of(&tasks.runs)));

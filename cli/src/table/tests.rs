@@ -24,9 +24,12 @@ fn columns_are_aligned() {
 }
 
 #[test]
-fn a_pipe_and_a_wide_terminal_get_all() {
+fn a_pipe_gets_all_and_a_wide_terminal_short_ids() {
     assert!(TASK.iter().all(|cell| task_table(None).contains(cell)));
-    assert_eq!(task_table(Some(200)), task_table(None));
+    assert_eq!(
+        task_table(Some(200)),
+        task_table(None).replace(TASK[5], "…6f3a9c2d1e4b")
+    );
 }
 
 #[test]

@@ -9,8 +9,8 @@ use bytes::Bytes;
 use http::Method;
 use messages::v1::master::response::get_frameworks::Framework;
 use messages::v1::{FrameworkInfo, master};
-use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tokio::time::{Instant, sleep};
 
@@ -20,6 +20,10 @@ use crate::http_client::{Endpoint, EndpointError};
 
 /// The variable that selects one of several schedulers.
 pub const CHOICE: &str = "MESOS_SCHEDULER";
+
+/// The cause if a scheduler doesn't know a request.
+const TOO_OLD: &str =
+    "The scheduler is older than this command, and doesn't know its request. Upgrade the servers.";
 
 /// Time for which a request is repeated, so that another scheduler can take over.
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(30);
@@ -85,6 +89,42 @@ pub struct Refusal {
     /// The wrong fields, if the request had definitions.
     #[serde(default)]
     pub details: Vec<Detail>,
+    /// The kind of refusal. Earlier releases send none.
+    pub code: Option<RefusalCode>,
+    /// The service or job that is refused, if it is a single one.
+    pub workload: Option<String>,
+    /// The path in the request of the definition or setting that is refused.
+    pub path: Option<String>,
+}
+
+/// The kind of a [`Refusal`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum RefusalCode {
+    /// The request or a definition has mistakes.
+    Invalid,
+    /// The request names something that doesn't exist.
+    NotFound,
+    /// The scheduler doesn't know the method or the path.
+    Unsupported,
+    /// The name is taken.
+    Exists,
+    /// The workload was changed in the meantime.
+    Stale,
+    /// A deployment in progress locks the workload.
+    Locked,
+    /// The request doesn't suit the present state in another way.
+    Conflict,
+    /// The client lacks a right.
+    Forbidden,
+    /// A limit of the scheduler or of a team is reached.
+    Limit,
+    /// The request can be repeated.
+    Unavailable,
+    /// The scheduler has failed, or sends a code of a later release.
+    #[serde(other)]
+    Other,
 }
 
 /// The mistakes in one field of a definition.
@@ -218,7 +258,7 @@ impl<'a> Scheduler<'a> {
                 Err(SchedulerError::Unreachable(_)) => method == Method::GET,
                 Err(SchedulerError::Refused { status, .. }) => *status == 503,
                 // A new master lists the scheduler only after a moment.
-                Err(SchedulerError::NotShownToLogin) => true,
+                Err(SchedulerError::NotShownToLogin) => !self.has_no_rights().await,
                 _ => false,
             };
             if !can_repeat || Instant::now() >= deadline {
@@ -226,6 +266,17 @@ impl<'a> Scheduler<'a> {
             }
             sleep(RETRY_DELAY).await;
         }
+    }
+
+    /// Returns whether the login is in no team, and no administrator or reader. Waiting then shows it no scheduler.
+    async fn has_no_rights(&self) -> bool {
+        self.cluster.own_teams().await.is_ok_and(|it| it.is_empty())
+            && master_flags(self.cluster).await.is_empty()
+    }
+
+    /// Returns the `host:port` of the leader, once it has answered.
+    pub fn address(&self) -> Option<String> {
+        Some(self.url.borrow().as_ref()?.split('/').nth(2)?.to_owned())
     }
 
     /// Kills a task, which the scheduler then replaces.
@@ -262,14 +313,20 @@ impl<'a> Scheduler<'a> {
             204 => Ok(serde_json::from_str("null")?),
             401 => Err(SchedulerError::Unauthenticated(url)),
             _ => {
-                let body = serde_json::from_slice(&body).unwrap_or_else(|_| Refusal {
+                let mut body = serde_json::from_slice(&body).unwrap_or_else(|_| Refusal {
                     message: format!(
                         "The scheduler at {url} answers {}. {}",
                         head.status,
                         String::from_utf8_lossy(&body)
                     ),
                     details: Vec::new(),
+                    code: None,
+                    workload: None,
+                    path: None,
                 });
+                if status == 405 || body.code == Some(RefusalCode::Unsupported) {
+                    body.message = format!("{TOO_OLD}\n{}", body.message);
+                }
                 Err(SchedulerError::Refused { status, body })
             }
         }

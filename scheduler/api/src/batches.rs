@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use client::scheduler::RefusalCode;
 use runtime::http::{Help, Request, Response};
 use runtime::local_message;
 use scheduler_batch::Needs;
@@ -68,7 +69,7 @@ pub(crate) fn route(backend: &Arc<dyn Backend>, leader: &LeaderMailbox) -> Route
                         .compute_response(responder, move || Response::json(&list)),
                     Err(error) => {
                         entry.refused(&error);
-                        responder.answer(error.response(Dialect::Marathon));
+                        responder.answer(error.response(Dialect::Native));
                     }
                 }
             });
@@ -103,13 +104,14 @@ pub(crate) async fn ask(
         .await
         .map_err(|_| Error::new(503, "The scheduler has failed: try again"))?;
     answer.map_err(|refusal| {
-        let status = match refusal {
-            Refusal::Unknown => 404,
-            Refusal::Forbidden(_) | Refusal::Limit(_) => 403,
-            Refusal::Invalid(_) => 422,
-            Refusal::Conflict(_) => 409,
-        };
-        Error::new(status, refusal.to_string())
+        let error = |status| Error::new(status, refusal.to_string());
+        match refusal {
+            Refusal::Unknown => error(404),
+            Refusal::Forbidden(_) => error(403),
+            Refusal::Limit(_) => error(403).with_code(RefusalCode::Limit),
+            Refusal::Invalid(_) => error(422),
+            Refusal::Conflict(_) => error(409),
+        }
     })
 }
 

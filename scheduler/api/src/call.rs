@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::str::FromStr;
 
+use client::scheduler::RefusalCode;
 use extensions::team_usage::UsageTable;
 use model::AgentId;
 use model::agent_name::{self, AgentNames};
@@ -11,8 +12,8 @@ use runtime_core::percent;
 use scheduler_core::access::Rights;
 use scheduler_core::backend::Backend;
 use scheduler_core::request::{self, Change};
-use scheduler_core::state::State;
-use scheduler_core::{Name, Timestamp, teams};
+use scheduler_core::state::{State, Workload};
+use scheduler_core::{Name, Timestamp, Version, teams};
 use scheduler_formats::{Document, Finding, Settings};
 use serde::Serialize;
 use serde_json::Value;
@@ -50,6 +51,24 @@ impl Call<'_> {
         let wrong = |text| Error::new(400, format!("'{text}' is not a valid value of '{name}'"));
         text.map(|text| text.parse().map_err(|_| wrong(text)))
             .transpose()
+    }
+
+    /// Parses the parameter `version`, which is the number or the time of one of a workload's versions.
+    pub(crate) fn version(&self, workload: &Workload) -> Result<Option<Version>, Error> {
+        let Ok(Some(number)) = self.parameter::<u32>("version") else {
+            return self.parameter("version");
+        };
+        let mut versions = workload.numbered_versions();
+        let name = &workload.name;
+        let unknown = || {
+            Error::new(
+                404,
+                format!("'{name}' has no version {number}. `mesos history {name}` lists them"),
+            )
+        };
+        Ok(Some(
+            versions.find(|it| it.0 == number).ok_or_else(unknown)?.1,
+        ))
     }
 
     /// Reads a boolean parameter. Python's clients send `False`.
@@ -148,6 +167,7 @@ impl Call<'_> {
             status,
             format!("{method} /{path} is not supported: see /help"),
         )
+        .with_code(RefusalCode::Unsupported)
     }
 }
 

@@ -1,14 +1,17 @@
-//! Errors, in the forms of Marathon and Chronos.
+//! Errors, in the forms of our own API, Marathon and Chronos.
 
+use client::scheduler::RefusalCode;
 use runtime::http::Response;
-use scheduler_core::DeploymentId;
 use scheduler_core::request::Refusal;
+use scheduler_core::{DeploymentId, Name};
 use scheduler_formats::{Finding, Origins};
 use serde_json::{Value, json};
 
-/// The form of errors. The scheduler's own API uses Marathon's.
+/// The form of errors.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Dialect {
+    /// Marathon's form with further keys, on which Marathon's clients would fail.
+    Native,
     Marathon,
     Chronos,
 }
@@ -16,6 +19,11 @@ pub(crate) enum Dialect {
 pub(crate) struct Error {
     pub(crate) status: u16,
     pub(crate) message: String,
+    pub(crate) code: RefusalCode,
+    /// The service or job that is refused.
+    workload: Option<Name>,
+    /// The place in the request that is refused, besides the wrong fields.
+    path: Option<String>,
     /// The wrong fields.
     details: Vec<Finding>,
     /// The deployments that are in the way.
@@ -27,8 +35,30 @@ impl Error {
         Self {
             status,
             message: message.into(),
+            code: match status {
+                400 | 422 => RefusalCode::Invalid,
+                403 => RefusalCode::Forbidden,
+                404 => RefusalCode::NotFound,
+                409 => RefusalCode::Conflict,
+                503 => RefusalCode::Unavailable,
+                _ => RefusalCode::Other,
+            },
+            workload: None,
+            path: None,
             details: Vec::new(),
             deployments: Vec::new(),
+        }
+    }
+
+    pub(crate) fn with_code(self, code: RefusalCode) -> Self {
+        Self { code, ..self }
+    }
+
+    /// Changes all its sentences.
+    pub(crate) fn reword(&mut self, change: impl Fn(&str) -> String) {
+        let details = self.details.iter_mut().map(|it| &mut it.message);
+        for text in details.chain([&mut self.message]) {
+            *text = change(text);
         }
     }
 
@@ -52,7 +82,11 @@ impl Error {
     /// Converts a refusal. `origins` are those of the definition that it is about, if there is one.
     pub(crate) fn refused(refusal: Refusal, origins: Option<&Origins>) -> Self {
         let error = |status| Self::new(status, refusal.to_string());
-        match &refusal {
+        let converted = match &refusal {
+            Refusal::About { path, reason, .. } => Self {
+                path: origins.map(|it| it.path_of(path)),
+                ..Self::refused(Refusal::clone(reason), None)
+            },
             Refusal::Invalid { problems, .. } => match origins {
                 Some(origins) => {
                     Vec::from_iter(problems.iter().map(|it| origins.locate(it))).into()
@@ -65,16 +99,20 @@ impl Error {
             | Refusal::UnknownTask(_)
             | Refusal::UnknownVolume(_)
             | Refusal::UnknownSecret(_) => error(404),
-            Refusal::Conflict(_)
-            | Refusal::Exists(_)
-            | Refusal::Stale(_)
-            | Refusal::SecretInUse { .. } => error(409),
+            Refusal::Conflict(_) | Refusal::SecretInUse { .. } => error(409),
+            Refusal::Exists(_) => error(409).with_code(RefusalCode::Exists),
+            Refusal::Stale(_) => error(409).with_code(RefusalCode::Stale),
             Refusal::Locked(ids) => Self {
                 deployments: ids.clone(),
-                ..error(409)
+                ..error(409).with_code(RefusalCode::Locked)
             },
-            Refusal::Forbidden(_) | Refusal::Limit(_) => error(403),
+            Refusal::Forbidden(_) => error(403),
+            Refusal::Limit(_) => error(403).with_code(RefusalCode::Limit),
             Refusal::Unavailable(_) => error(503),
+        };
+        Self {
+            workload: refusal.workload().cloned(),
+            ..converted
         }
     }
 
@@ -89,6 +127,11 @@ impl Error {
         if !self.deployments.is_empty() {
             let ids = self.deployments.iter().map(|id| json!({"id": id}));
             body.insert("deployments".into(), ids.collect());
+        }
+        if dialect == Dialect::Native {
+            body.insert("code".into(), json!(self.code));
+            body.extend(self.workload.map(|it| ("workload".into(), json!(it))));
+            body.extend(self.path.map(|it| ("path".into(), it.into())));
         }
         if dialect == Dialect::Chronos {
             // Chronos answers 400 for unknown and invalid jobs, and its clients show only the message.

@@ -148,9 +148,10 @@ fn serve(
     request: &Request,
     responder: Responder,
 ) {
-    let dialect = match path.ends_with("scheduler") {
-        true => Dialect::Chronos,
-        false => Dialect::Marathon,
+    let dialect = match path {
+        "v1" => Dialect::Native,
+        _ if path.ends_with("scheduler") => Dialect::Chronos,
+        _ => Dialect::Marathon,
     };
     with_call(
         backend,

@@ -13,7 +13,7 @@ use scheduler_formats::status::{
 use scheduler_formats::{Shown, similar_name};
 use serde_json::json;
 
-use crate::call::{Call, Handled, name, ok};
+use crate::call::{Call, Handled, name, ok, parameters};
 use crate::error::Error;
 use crate::submission::Reply;
 use crate::volume_moves;
@@ -43,7 +43,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         ("POST", ["rollback", path @ ..]) if is_group(state, path) => roll_back_group(call, path),
         ("POST", ["rollback", path @ ..]) => {
             let workload = find(state, path)?;
-            let version = match call.parameter("version")? {
+            let version = match call.version(workload)? {
                 Some(version) => version,
                 None => previous_version(workload)?,
             };
@@ -222,7 +222,7 @@ fn is_group(state: &State, path: &[&str]) -> bool {
 /// Undoes the latest change of a group's members. The receipt says what happens to each that it has changed.
 fn roll_back_group(call: &Call<'_>, path: &[&str]) -> Handled {
     let group = name(path)?;
-    if call.parameter::<Version>("version")?.is_some() {
+    if call.parameter::<String>("version")?.is_some() {
         let message = format!("'{group}' is a group: name a member to choose its version");
         return Err(Error::new(422, message));
     }
@@ -284,6 +284,7 @@ fn receipt_with_warnings(
             changes,
             warnings,
             edits,
+            conceals: true,
         })
     })
 }
@@ -398,9 +399,7 @@ fn restart_users(call: &Call<'_>, secret: &Name) -> Handled {
 }
 
 fn definition(call: &Call<'_>, workload: &Workload) -> Handled {
-    let version = call
-        .parameter("version")?
-        .unwrap_or(workload.current.version);
+    let version = call.version(workload)?.unwrap_or(workload.current.version);
     let unknown = || Error::new(404, format!("'{}' has no such version", workload.name));
     let revision = workload.revisions.get(&version).ok_or_else(unknown)?;
     ok(&Shown::new(workload, revision))
@@ -447,8 +446,19 @@ fn deploy(call: &Call<'_>) -> Handled {
         .chain(&endangered)
         .map(|it| (it.path.clone(), it.message.clone()))
         .collect();
-    let edits = found.workloads.iter();
-    let edits: Vec<_> = edits.map(|it| Edit::new(it, call.state, pulls)).collect();
+    let concealed = parameters(call.request, "conceal");
+    let mut edits = Vec::new();
+    for definition in &mut found.workloads {
+        definition.spec.concealed = concealed.iter().cloned().collect();
+        let edit = Edit::new(definition, call.state, pulls);
+        // The mark alone must not make a new version, which would run a job on deployment again.
+        if let Some(present) = call.state.workload(&definition.name)
+            && edit.differences.is_empty()
+        {
+            definition.spec.concealed = present.spec().concealed.clone();
+        }
+        edits.push(edit);
+    }
     let changes = edits.iter().map(ToString::to_string).collect();
     let expect = if call.flag("create", false)? {
         Expect::Absent

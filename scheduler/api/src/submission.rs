@@ -5,7 +5,7 @@ use std::sync::Arc;
 use runtime::http::{Responder, Response};
 use runtime::{LocalMessage, Node, Pid, local_message};
 use scheduler_core::access::Client;
-use scheduler_core::request::{Accepted, Answer, Refusal, Request};
+use scheduler_core::request::{Accepted, Answer, Request};
 use scheduler_core::state::State;
 use scheduler_formats::Definitions;
 use tokio::sync::oneshot;
@@ -142,7 +142,7 @@ impl Submission {
         source.warnings.extend(source.ended_schedules(call.now));
         let entry = Entry::new(call.request).about(&request);
         let is_dry_run = matches!(request, Request::Deploy { dry_run: true, .. });
-        let rights = call.rights.clone();
+        let (rights, body) = (call.rights.clone(), call.request.body().clone());
         let finish = move |answer: Answer, state: Arc<State>| match answer {
             Ok(accepted) => {
                 if !is_dry_run {
@@ -151,11 +151,12 @@ impl Submission {
                 with_warnings(respond(&accepted, &rights.visible_state(state)), &source)
             }
             Err(refusal) => {
-                let is_wrong =
-                    |it: &_| matches!(&refusal, Refusal::Invalid { name, .. } if name == it);
-                let wrong = source.workloads.iter().find(|it| is_wrong(&it.name));
-                let error = Error::refused(refusal, wrong.map(|it| &it.origins));
+                let mut definitions = source.workloads.iter();
+                let wrong = definitions.find(|it| refusal.workload() == Some(&it.name));
+                let mut error = Error::refused(refusal, wrong.map(|it| &it.origins));
                 entry.refused(&error);
+                let request = String::from_utf8_lossy(&body);
+                error.reword(|text| rights.hide_names(text, &state, &request));
                 error.response(dialect)
             }
         };

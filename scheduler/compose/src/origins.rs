@@ -1,6 +1,6 @@
 //! Maps a path in the short form to its file, line and key in the Compose files.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::node::Place;
 
@@ -15,8 +15,6 @@ pub(crate) struct ServiceOrigins {
     pub(crate) place: Place,
     /// The places of its parts, by paths such as `/ports(0)`.
     pub(crate) parts: BTreeMap<String, Place>,
-    /// The places of the ports and paths that need a right, by the words with which a refusal names them.
-    pub(crate) guarded: BTreeMap<String, Place>,
 }
 
 impl Origins {
@@ -43,40 +41,16 @@ impl Origins {
         )
     }
 
-    /// Returns whether a variable has gone into the key of a service at the start of a path such as `ports(0).publish`.
-    pub fn has_variables(&self, service: &str, path: &str) -> bool {
-        let key = |path: &'_ str| {
-            path.trim_start_matches('/')
-                .split(['/', '.', '('])
-                .next()
-                .map(str::to_owned)
-        };
-        let parts = self
-            .0
-            .iter()
-            .filter(|it| it.name == service)
-            .flat_map(|it| &it.parts);
-        let mut places = parts.filter(|it| key(it.0) == key(path));
-        places.any(|(_, place)| !place.inserted.is_empty())
-    }
-
-    /// Describes a refusal that has no path, at the service that it names first.
-    pub fn describe_refusal(&self, message: &str) -> String {
-        let named = self
-            .0
-            .iter()
-            .filter_map(|it| Some((message.find(&format!("'{}'", it.name))?, it)));
-        let Some((_, service)) = named.min_by_key(|it| it.0) else {
-            return message.to_owned();
-        };
-        let mut words = message.split([' ', '\'', '"', '`', ',', ':']);
-        let place = words
-            .find_map(|it| service.guarded.get(it))
-            .unwrap_or(&service.place);
-        format!(
-            "{place} is refused: {}",
-            service.hide_values(place, message)
-        )
+    /// Returns the keys of the short form whose values may come from `.env`, an `env_file` or the environment.
+    pub fn keys_with_variables(&self) -> BTreeSet<&str> {
+        let parts = (self.0.iter()).flat_map(|it| it.parts.iter().map(move |part| (it, part)));
+        let keys = parts.filter_map(|(service, (path, place))| {
+            let key = path.trim_start_matches('/').split(['/', '(']).next()?;
+            // Some keys have the place of their whole service.
+            let is_own = service.place.key != place.key;
+            (key == "env" || is_own && !place.inserted.is_empty()).then_some(key)
+        });
+        keys.collect()
     }
 }
 

@@ -281,5 +281,6 @@ pub(crate) fn spec(config: &ProxyConfig, user: Option<&str>, state: &State) -> S
         task,
         kind: Kind::Service(service),
         notes: [(MARK.to_owned(), String::new())].into(),
+        concealed: [].into(),
     }
 }

@@ -398,6 +398,51 @@ pub enum Refusal {
     /// The scheduler does not lead or is overloaded. The request can be repeated.
     #[error("{0}")]
     Unavailable(String),
+    /// A conflict, a missing right or a limit that one definition causes.
+    #[error("{reason}")]
+    About {
+        /// The service or job.
+        name: Name,
+        /// The setting, as in a [`Problem`]. Empty for the whole definition.
+        path: String,
+        /// The refusal itself.
+        reason: Box<Self>,
+    },
+}
+
+impl Refusal {
+    /// Names the definition and the setting that cause a refusal, unless it has a name already.
+    pub(crate) fn about(self, name: &Name, path: &str) -> Self {
+        match self {
+            Self::Conflict(_) | Self::Forbidden(_) | Self::Limit(_) => Self::About {
+                name: name.clone(),
+                path: path.to_owned(),
+                reason: Box::new(self),
+            },
+            other => other,
+        }
+    }
+
+    /// Returns the refusal without the definition that causes it.
+    pub fn reason(&self) -> &Self {
+        match self {
+            Self::About { reason, .. } => reason,
+            other => other,
+        }
+    }
+
+    /// Returns the service or job of the request that is refused, if it is a single one.
+    pub const fn workload(&self) -> Option<&Name> {
+        match self {
+            Self::Invalid { name, .. }
+            | Self::About { name, .. }
+            | Self::UnknownWorkload(name)
+            | Self::UnknownVersion(name)
+            | Self::Exists(name)
+            | Self::Stale(name) => Some(name),
+            _ => None,
+        }
+    }
 }
 
 fn join(items: &[impl ToString]) -> String {

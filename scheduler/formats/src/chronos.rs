@@ -102,6 +102,7 @@ pub(crate) fn add_job(job: &Field<'_>, found: &mut Definitions) {
         task,
         kind: Kind::Job(settings),
         notes: notes.collect(),
+        concealed: [].into(),
     };
     found.add(job, name, spec, definition);
 }

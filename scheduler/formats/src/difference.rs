@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::mem::take;
 use std::time::Duration;
 
 use scheduler_core::spec::{Checker, Count, ImageRules, Kind, Service, Spec};
@@ -79,7 +80,8 @@ impl Difference {
         let (old, new) = (old.as_written(), new.as_written());
         let mut new = as_successor(&old, &new);
         let mut old = old.into_owned();
-        let [before, after] = [&mut old, &mut new].map(|it| std::mem::take(&mut it.task.files));
+        let concealed = &take(&mut old.concealed) | &take(&mut new.concealed);
+        let [before, after] = [&mut old, &mut new].map(|it| take(&mut it.task.files));
         let [expanded, expands] = [&mut old, &mut new].map(|it| {
             let usual = it.task.refers_to_addresses();
             std::mem::replace(&mut it.task.expands_addresses, usual)
@@ -104,7 +106,26 @@ impl Difference {
         lines.extend(short::files::differences(&before, &after));
         lines.extend(of_image_rules(&old, &new).map(str::to_owned));
         let others = lines.into_iter().map(|text| Self::Other { text });
-        values.into_iter().chain(others).collect()
+        let values = values.into_iter().map(|it| it.conceal(&concealed));
+        values.chain(others).collect()
+    }
+
+    /// Takes out the values of concealed keys. An earlier release has marked none, so any text beside them goes, too.
+    fn conceal(self, keys: &BTreeSet<String>) -> Self {
+        match self {
+            Self::Value { path, old, new }
+                if path
+                    .split(['.', '('])
+                    .next()
+                    .is_some_and(|it| keys.contains(it))
+                    || !keys.is_empty()
+                        && path != "image"
+                        && (old.is_string() || new.is_string()) =>
+            {
+                Self::Changed { path }
+            }
+            other => other,
+        }
     }
 }
 

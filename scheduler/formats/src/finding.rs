@@ -18,6 +18,12 @@ pub struct Finding {
 pub struct Origins(pub(crate) BTreeMap<String, String>);
 
 impl Origins {
+    /// Returns the place in the document of a setting of the model, or else of the nearest one around it.
+    pub fn path_of(&self, setting: &str) -> String {
+        let (path, message) = (setting.to_owned(), String::new());
+        self.locate(&Problem { path, message }).path
+    }
+
     /// Translates a problem of the model into the document's terms.
     pub fn locate(&self, problem: &Problem) -> Finding {
         let parts: Vec<_> = problem.path.split('/').collect();

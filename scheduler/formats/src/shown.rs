@@ -20,6 +20,9 @@ const GROUPS_OF_SETTINGS: &[&str] = &[
 /// Number of items of a list from which their defaults stay. Leaving one out costs a whole reading.
 const MAX_SHORTENED_ITEMS: usize = 20;
 
+/// Shown in place of a concealed value.
+pub(crate) const HIDDEN: &str = "(hidden)";
+
 /// A definition as a file.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Shown {
@@ -30,6 +33,21 @@ pub struct Shown {
 }
 
 impl Shown {
+    /// Writes a version of a workload without the values of its concealed keys. Returns `None` if it has none of these.
+    pub fn concealed(workload: &Workload, revision: &Revision) -> Option<Self> {
+        let spec = revision.spec.as_written();
+        spec.concealed.first()?;
+        let mut written = shortest(short::write(&workload.name, &spec), &spec);
+        let mut is_changed = false;
+        for key in &spec.concealed {
+            is_changed |= written.get_mut(key).map(conceal).is_some();
+        }
+        is_changed.then(|| Self {
+            text: service_file([written]),
+            is_complete: is_short_form(&spec),
+        })
+    }
+
     /// Writes a version of a workload.
     pub fn new(workload: &Workload, revision: &Arc<Revision>) -> Self {
         let mut written = Revision::clone(revision);
@@ -55,6 +73,14 @@ impl Shown {
             text: format!("{:#}\n", file.map_or_else(Value::Array, |[only]| only)),
             is_complete: read.is_some_and(|it| is_same(spec, &it.spec)),
         }
+    }
+}
+
+/// Replaces a value, but keeps the names in a mapping.
+fn conceal(value: &mut Value) {
+    match value {
+        Value::Object(entries) => entries.values_mut().for_each(conceal),
+        _ => *value = HIDDEN.into(),
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod addresses;
 mod edits;
+mod enums;
 mod evacuation;
 mod history;
 mod network_faults;
@@ -12,7 +13,7 @@ pub(crate) mod volume_moves;
 mod volumes;
 pub(crate) mod warnings;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use model::{AgentId, FrameworkId, TaskId};
@@ -28,6 +29,7 @@ use task_names::shown_in;
 
 pub use addresses::{InstanceAddresses, PortAddress};
 pub use edits::{Edit, EditEffect};
+pub use enums::{InstanceState, Remedy, RunOutcome};
 pub use evacuation::Evacuation;
 pub use history::{VersionResult, VersionStatus};
 pub use reasons::Demand;
@@ -35,6 +37,7 @@ pub use volume_moves::MoveStatus;
 pub use volumes::{CopyAtStake, VolumeStatus};
 
 use crate::chronos::schedule_of;
+use crate::shown::HIDDEN;
 use summaries::{advice, job_summary, obstacle_summary, service_summary, waiting_summary};
 
 /// The label of a job that runs a detached batch.
@@ -54,6 +57,11 @@ pub struct Status {
     pub active_runs: Vec<u64>,
     /// Its state, such as `2/3, failing, next try in 8 s`.
     pub summary: String,
+    /// The same without countdowns and ages, if it has any. See [`Self::steady_summary`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub summary_without_times: Option<String>,
+    /// Whether the summary names something that its launches wait for.
+    pub is_blocked: bool,
     /// Whether it needs attention.
     pub is_troubled: bool,
     /// The time since which its launches wait.
@@ -92,6 +100,8 @@ pub struct Status {
     pub never_fits: Option<String>,
     /// The command that ends its wait, if only a human can decide that, with the condition for it.
     pub advice: Option<String>,
+    /// The kind of that advice.
+    pub remedy: Option<Remedy>,
     /// The ID of its deployment in progress.
     pub deployment: Option<DeploymentId>,
     /// Whether it has persistent volumes.
@@ -108,6 +118,9 @@ pub struct Status {
     pub is_volume: bool,
     /// Its current version.
     pub version: String,
+    /// The number of each version that is kept, by its time. Only in the status of a single workload.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub version_numbers: BTreeMap<String, u32>,
     /// Its image and command.
     pub command: String,
     /// The digest of the image that all its instances run.
@@ -150,6 +163,8 @@ pub struct FailureStatus {
     /// Its name, such as `shop/web@1a2b3c4d`. Earlier releases don't send it.
     #[serde(default)]
     pub name: Option<String>,
+    /// Its service or job. Earlier releases don't send it.
+    pub workload: Option<String>,
     /// Its agent. Earlier releases don't send it.
     pub agent_id: Option<AgentId>,
     /// The version that it ran.
@@ -167,8 +182,10 @@ pub struct InstanceStatus {
     pub task_id: TaskId,
     /// `host:port` for each port, or only the host.
     pub addresses: Vec<String>,
-    /// One word, such as `healthy`.
-    pub state: String,
+    /// The name of its machine, or else its host. Earlier releases don't send it.
+    pub machine: Option<String>,
+    /// Its state.
+    pub state: InstanceState,
     /// Why its latest health check has failed, unless it is healthy.
     pub problem: Option<String>,
     /// The version that it runs.
@@ -200,7 +217,9 @@ pub struct RunStatus {
     pub previous: Option<(TaskId, AgentId)>,
     /// Whether it has succeeded.
     pub has_succeeded: bool,
-    /// The outcome.
+    /// The outcome. Earlier releases don't send it.
+    pub outcome: Option<RunOutcome>,
+    /// The outcome in words.
     pub result: String,
 }
 
@@ -243,6 +262,8 @@ pub struct Receipt {
     /// The effect on each definition that the request had. The last lines of `changes` word them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub edits: Vec<Edit>,
+    /// Whether the scheduler knows the parameter `conceal`, and has left those values out.
+    pub conceals: bool,
 }
 
 /// The answer to a request for a one-off container.
@@ -275,6 +296,11 @@ fn rough(time: Duration) -> String {
 }
 
 impl Status {
+    /// Returns a summary that changes only with the state, and not with the time.
+    pub fn steady_summary(&self) -> &str {
+        self.summary_without_times.as_ref().unwrap_or(&self.summary)
+    }
+
     /// Returns the name that users know: for a group's volume, that of the volume.
     pub fn shown_name(&self) -> &str {
         let volume = self.name.rsplit_once('#').filter(|_| self.is_volume);
@@ -309,10 +335,12 @@ impl Status {
         };
         let waiting = workload.waiting.as_ref();
         let obstacle = workload.obstacle.as_ref();
-        summary.extend(match obstacle {
+        let blocker = match obstacle {
             Some(obstacle) => Some(obstacle_summary(obstacle)),
             None => waiting.and_then(|it| waiting_summary(workload, it, now)),
-        });
+        };
+        let is_blocked = blocker.is_some();
+        summary.extend(blocker);
         let fault = workload.port_fault.as_ref();
         summary.extend(fault.map(port_faults::summary));
         let advice = obstacle.and_then(|it| advice(workload, state, it));
@@ -334,6 +362,16 @@ impl Status {
                     shell_word(workload.name.as_str())
                 )
             });
+        let needs_human = advice.as_ref().is_some_and(|it| it.0 != Remedy::Promote);
+        let (remedy, advice) = advice
+            .or_else(|| fault.map(|it| (Remedy::OpenPort, port_faults::advice(it))))
+            .or_else(|| {
+                volume_moves::interrupted(workload, state).map(|it| (Remedy::MoveVolumes, it))
+            })
+            .or(misplaced.map(|it| (Remedy::MoveVolumes, format!("Its constraints {it}."))))
+            .or(rebalance.map(|it| (Remedy::Rebalance, it)))
+            .unzip();
+        let (summary, summary_without_times) = summary.into_texts();
         Self {
             waiting_since: waiting.map(|it| it.since.to_string()),
             is_starved,
@@ -343,12 +381,14 @@ impl Status {
             is_job: spec.job().is_some(),
             batch: spec.job().and(spec.task.labels.get(BATCH_LABEL)).cloned(),
             active_runs: workload.runs.active.iter().map(|it| it.number).collect(),
-            summary: summary.join(", "),
+            summary,
+            summary_without_times,
+            is_blocked,
             is_troubled: is_failing
                 || is_starved
                 || never_fits.is_some()
                 || fault.is_some_and(|it| port_faults::needs_attention(workload, it, now))
-                || advice.is_some() && !awaits_promotion(workload),
+                || needs_human,
             availability: Availability::of(workload, now),
             crashes: (workload.delay.filter(|it| it.is_crash_loop(now))).map(|it| it.failures),
             finished: workload.finished_count(),
@@ -380,11 +420,8 @@ impl Status {
             demand: reasons::demand(workload, now),
             waits_for: reasons::awaited(workload),
             never_fits,
-            advice: advice
-                .or_else(|| fault.map(port_faults::advice))
-                .or_else(|| volume_moves::interrupted(workload, state))
-                .or(misplaced.map(|it| format!("Its constraints {it}.")))
-                .or(rebalance),
+            advice,
+            remedy,
             deployment: workload.deployment.clone(),
             has_volumes: spec.task.has_persistent_volumes()
                 || state.has_own_volumes(&workload.name),
@@ -402,7 +439,7 @@ impl Status {
             .map(ToString::to_string)
             .collect(),
             version: workload.current.version.to_string(),
-            command: command(&spec.task),
+            command: command(&spec.task, &spec.concealed),
             published: addresses::published(workload, Protocol::Tcp),
             published_udp: addresses::published(workload, Protocol::Udp),
             loopback: addresses::loopback(workload),
@@ -441,6 +478,9 @@ impl Status {
                 .rev()
                 .map(ToString::to_string)
                 .collect(),
+            version_numbers: (workload.numbered_versions())
+                .map(|(number, it)| (it.to_string(), number))
+                .collect(),
             runs: workload.runs.history.iter().rev().map(run).collect(),
             framework_id: state.framework_id.clone(),
             ..brief
@@ -461,17 +501,28 @@ fn is_scaling_up(workload: &Workload, now: Timestamp) -> bool {
 }
 
 /// Describes a task's image and command, or those of a pod's containers.
-fn command(task: &Task) -> String {
+fn command(task: &Task, concealed: &BTreeSet<String>) -> String {
     if task.pod.is_some() {
-        let describe = |it: &PodContainer| format!("{} ({})", it.name, command(&it.task));
+        let describe =
+            |it: &PodContainer| format!("{} ({})", it.name, command(&it.task, concealed));
         return Vec::from_iter(task.containers().iter().map(describe)).join(", ");
     }
     let text = match &task.command {
         Command::OfImage => None,
+        _ if concealed.contains("command") || concealed.contains("entrypoint") => {
+            Some(HIDDEN.to_owned())
+        }
         Command::Shell(text) | Command::Program { program: text, .. } => Some(text.clone()),
         Command::Arguments(words) => Some(words.join(" ")),
     };
-    Vec::from_iter(task.image().into_iter().chain(text.as_deref())).join(": ")
+    let image = task.image().map(|it| {
+        if concealed.contains("image") {
+            HIDDEN
+        } else {
+            it
+        }
+    });
+    Vec::from_iter(image.into_iter().chain(text.as_deref())).join(": ")
 }
 
 /// Describes a workload's last failure.
@@ -479,6 +530,7 @@ fn failure(workload: &Workload) -> Option<FailureStatus> {
     let failure = workload.last_failure.as_ref()?;
     Some(FailureStatus {
         name: Some(shown_in(workload.name.as_str(), failure.task_id.as_str())),
+        workload: Some(workload.name.to_string()),
         task_id: failure.task_id.clone(),
         agent_id: Some(failure.agent_id.clone()),
         version: failure.version.to_string(),
@@ -528,12 +580,7 @@ fn tasks(workload: &Workload, whole: &Instance, now: Timestamp) -> Vec<InstanceS
         };
         let mut status = instance(&part, answers, now);
         if task.end.is_some() && whole.phase != Phase::Idle {
-            status.state = if task.is_broken() {
-                "failed"
-            } else {
-                "finished"
-            }
-            .to_owned();
+            status.state = InstanceState::ended(task.is_broken());
         }
         status
     };
@@ -544,14 +591,14 @@ fn tasks(workload: &Workload, whole: &Instance, now: Timestamp) -> Vec<InstanceS
 /// Describes a task. `answers` is whether the proxies can connect to it.
 fn instance(instance: &Instance, answers: bool, now: Timestamp) -> InstanceStatus {
     let state = match (instance.phase, instance.is_healthy()) {
-        (Phase::Running, Some(true)) if answers => "healthy",
-        (Phase::Running, Some(true)) => "running",
-        (Phase::Running, Some(false)) => "unhealthy",
-        (Phase::Running, None) if instance.health.is_empty() => "running",
-        (Phase::Staging | Phase::Starting | Phase::Running, _) => "starting",
-        (Phase::Killing, _) => "stopping",
-        (Phase::Unreachable, _) => "unreachable",
-        (Phase::Idle, _) => "stopped",
+        (Phase::Running, Some(true)) if answers => InstanceState::Healthy,
+        (Phase::Running, Some(true)) => InstanceState::Running,
+        (Phase::Running, Some(false)) => InstanceState::Unhealthy,
+        (Phase::Running, None) if instance.health.is_empty() => InstanceState::Running,
+        (Phase::Staging | Phase::Starting | Phase::Running, _) => InstanceState::Starting,
+        (Phase::Killing, _) => InstanceState::Stopping,
+        (Phase::Unreachable, _) => InstanceState::Unreachable,
+        (Phase::Idle, _) => InstanceState::Stopped,
     };
     let (host, ports) = (&instance.agent.host, instance.ports.iter().flatten());
     let mut addresses: Vec<_> = ports.map(|port| format!("{host}:{port}")).collect();
@@ -562,7 +609,15 @@ fn instance(instance: &Instance, answers: bool, now: Timestamp) -> InstanceStatu
     InstanceStatus {
         task_id: instance.task_id.clone(),
         addresses,
-        state: state.to_owned(),
+        machine: Some(
+            (instance
+                .agent
+                .attributes
+                .get(task_names::machine::ATTRIBUTE))
+            .unwrap_or(host)
+            .clone(),
+        ),
+        state,
         problem: failing.find_map(|it| it.last_failure_cause.clone()),
         version: instance.version.to_string(),
         age: rough(now.since(instance.staged)),
@@ -573,12 +628,8 @@ fn finished_instance(instance: &FinishedInstance, now: Timestamp) -> InstanceSta
     InstanceStatus {
         task_id: instance.task_id.clone(),
         addresses: vec![instance.host.clone()],
-        state: if instance.has_failed {
-            "failed"
-        } else {
-            "finished"
-        }
-        .to_owned(),
+        machine: Some(instance.host.clone()),
+        state: InstanceState::ended(instance.has_failed),
         problem: None,
         version: instance.version.to_string(),
         age: rough(now.since(instance.staged)),
@@ -605,6 +656,7 @@ fn run(run: &FinishedRun) -> RunStatus {
         host: run.host.clone(),
         ended: Some(run.ended),
         previous: run.previous.clone(),
+        outcome: Some((&run.result).into()),
         has_succeeded: run.result == RunResult::Succeeded,
         result: match &run.result {
             RunResult::Failed(reason) => format!("failed: {reason}"),

@@ -91,6 +91,7 @@ fn first_workload(mut found: Definitions) -> Workload {
     Workload::new(
         name,
         Arc::new(Revision {
+            number: None,
             unresolved: None,
             version,
             config,

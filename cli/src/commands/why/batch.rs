@@ -29,7 +29,7 @@ pub(super) async fn explain(cluster: &Cluster, mut batch: Batch) -> Result<Strin
             at_most.filter(|most| outcome.progress.is_some_and(|it| it.running >= *most))
         {
             return Ok(format!(
-                "{text}\nFurther commands wait because of --at_most={most}.\n"
+                "{text}\nFurther commands wait because of --at-most={most}.\n"
             ));
         }
         if label(framework, MAINTENANCE_LABEL).is_some() {

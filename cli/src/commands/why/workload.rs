@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use client::cluster::Cluster;
 use messages::v1::TaskState;
-use scheduler_formats::status::{Demand, Status};
+use scheduler_formats::status::{Demand, InstanceState, Status};
 
 use super::offers::explain_offers;
 use super::task::{advice, explain_failure, explain_task};
@@ -115,7 +115,10 @@ async fn explain_demand(scheduler: &Scheduler<'_>, demand: &Demand) -> String {
 
 /// Explains one of the tasks that their agents still prepare, if there are any.
 async fn explain_starting(cluster: &Cluster, status: &Status) -> Option<String> {
-    let starting = status.instances.iter().filter(|it| it.state == "starting");
+    let starting = status
+        .instances
+        .iter()
+        .filter(|it| it.state == InstanceState::Starting);
     let ids = BTreeSet::from_iter(starting.map(|it| it.task_id.as_str()));
     ids.first()?;
     let tasks = cluster.tasks().await.ok()?.tasks;

@@ -7,7 +7,7 @@ use clap::Args;
 use frameworks::detached;
 use http::Method;
 use scheduler_client::SchedulerError;
-use scheduler_core::{Name, Version};
+use scheduler_core::Name;
 use scheduler_formats::status::{CopyAtStake, Receipt, RunInputs, Status};
 use tokio::time::sleep;
 
@@ -16,6 +16,7 @@ use super::rollout::Watch;
 use super::secret;
 use super::sources::assignment;
 use super::subject::{Subject, whole};
+use super::versions::parse_version;
 use crate::batches::hosted::{self, Hosted};
 use crate::batches::{self, former};
 use crate::commands::operator::POLL_INTERVAL;
@@ -59,13 +60,13 @@ pub(crate) struct Promote {
 
 #[derive(Debug, Args)]
 pub(crate) struct Rollback {
-    /// The service or job, or a group, whose last change is then undone.
+    /// The service or job, or a group, whose members' last deployed change is then undone.
     #[arg(value_parser = whole)]
     pub(super) name: Name,
-    /// One of the versions that `mesos history NAME` lists. By default the latest one that differs in
-    /// more than the number of instances. That number stays as it is.
-    #[arg(id = "to", value_name = "VERSION")]
-    version: Option<Version>,
+    /// The number or the time of a version that `mesos history NAME` lists. By default the latest one that has not
+    /// failed, and differs in more than the number of instances. That number stays, and a disabled job stays disabled.
+    #[arg(id = "to", value_name = "VERSION", value_parser = parse_version)]
+    version: Option<String>,
     #[command(flatten)]
     watch: Watch,
 }
@@ -172,6 +173,7 @@ impl Rollback {
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
         let query = self
             .version
+            .as_ref()
             .map(|it| format!("version={it}"))
             .unwrap_or_default();
         change(scheduler, "rollback", &self.name, &query, &self.watch).await

@@ -225,7 +225,7 @@ impl<'a> Group<'a> {
         sources.summary.iter().for_each(|it| note(it));
         if !self.secrets.new_names().is_empty() {
             note(
-                "warning: a new value is not stored yet: deploy the Compose file once, or use `mesos secret set`",
+                "warning: a new value is not stored yet: deploy the Compose file once, or use `mesos secrets set`",
             );
         }
         print(service_file(self.translate()?.definitions).as_bytes())

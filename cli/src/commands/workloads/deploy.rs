@@ -5,6 +5,7 @@ use std::error::Error;
 use clap::Args;
 use client::cluster::Cluster;
 use http::Method;
+use model::release::{RELEASE, sort_key};
 use scheduler_formats::Definitions;
 use scheduler_formats::status::{Receipt, Status};
 use serde_json::Value;
@@ -17,6 +18,7 @@ use super::sources::{SourceArguments, Sources, refuse};
 use crate::commands::own_team;
 use crate::output::status::headline;
 use crate::output::{note, print_hint, print_text};
+use crate::release;
 use crate::scheduler::{Scheduler, SchedulerError, Workloads as _, owners, teams};
 
 #[derive(Debug, Args)]
@@ -118,29 +120,42 @@ impl Deploy {
         definitions: &Value,
         is_dry_run: bool,
     ) -> Result<Receipt, Box<dyn Error>> {
-        let path = format!(
+        let mut path = format!(
             "workloads?force=true&dryRun={is_dry_run}&pull={}",
             self.pull
         );
-        match scheduler
+        path.extend(
+            sources
+                .concealed_keys()
+                .into_iter()
+                .flat_map(|key| ["&conceal=", key]),
+        );
+        let result = scheduler
             .call(Method::POST, &path, definitions.to_string().into())
-            .await
-        {
-            Err(SchedulerError::Refused { body, .. }) if !body.details.is_empty() => {
-                let details = body.details.iter();
-                let mistakes = details.map(|it| sources.describe(&it.path, &it.errors.join("; ")));
-                Err(refuse(mistakes).into())
-            }
-            Err(
-                error @ SchedulerError::Refused {
-                    status: 400..500, ..
-                },
-            ) => match sources.describe_refusal(&error.to_string()) {
-                Some(mistake) => Err(refuse([mistake]).into()),
-                None => Err(error.into()),
+            .await;
+        let Err(
+            error @ SchedulerError::Refused {
+                status: 400..500,
+                body,
             },
-            result => Ok(result?),
+        ) = &result
+        else {
+            return Ok(result?);
+        };
+        let details = body.details.iter();
+        let mut lines: Vec<_> = details
+            .map(|it| sources.describe(&it.path, &it.errors.join("; ")))
+            .collect();
+        lines.extend(
+            (body.path.iter()).map(|it| sources.describe(it, &format!("is refused: {error}"))),
+        );
+        if lines.is_empty() {
+            return Ok(result?);
         }
+        let cause = too_old(scheduler)
+            .await
+            .filter(|_| !body.details.is_empty());
+        Err(refuse(cause.into_iter().chain(lines)).into())
     }
 
     /// Prints the accepted changes, and follows their deployment.
@@ -205,6 +220,18 @@ impl Deploy {
             None => Ok(()),
         }
     }
+}
+
+/// Returns a sentence if the scheduler has an earlier release than this command, which has found no mistake.
+async fn too_old(scheduler: &Scheduler<'_>) -> Option<String> {
+    let client = scheduler.cluster.client_for_strangers();
+    let theirs = release::ask(client, &scheduler.address()?).await?;
+    (sort_key(&theirs) < sort_key(RELEASE)).then(|| {
+        format!(
+            "The scheduler has Mesos {theirs}, and may be too old for these files: this command has {RELEASE}. \
+             Upgrade the servers. The scheduler says:"
+        )
+    })
 }
 
 async fn send_uploads(

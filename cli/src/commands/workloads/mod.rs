@@ -34,7 +34,7 @@ use crate::scheduler::{Scheduler, owners};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Creates or changes the services and jobs in service files, or in a Compose file.
+    /// Creates or changes the services and jobs in service files or a Compose file. Removes nothing.
     Deploy(deploy::Deploy),
     /// Lists services, jobs and batches, or shows one, or those of a group.
     Status(status::Show),
@@ -50,7 +50,7 @@ pub(super) enum Command {
     Stop(stop_and_start::Arguments),
     /// Starts what `mesos stop` has stopped.
     Start(stop_and_start::Arguments),
-    /// Replaces the instances of a service or a group by new ones.
+    /// Replaces the instances of a service or a group by new ones. To replace one, `kill` it.
     Restart(change::Restart),
     /// Moves instances until services are evenly spread again.
     Rebalance(rebalance::Rebalance),
@@ -62,9 +62,10 @@ pub(super) enum Command {
     Remove(change::Remove),
     /// Replaces instances whose agents are away. Deletes no data.
     Abandon(change::Abandon),
-    /// Runs a job now, or the commands of a batch that are not done, and waits.
+    /// Runs a job now, or the commands of a batch that are not done, and fails unless that succeeds.
     Trigger(change::Trigger),
     /// Lists, sets or removes the secrets that services and jobs use.
+    #[command(name = "secrets", alias = "secret")]
     Secret(secret::Secret),
     /// Shows, exports or restores all services, jobs and secrets.
     #[command(subcommand)]

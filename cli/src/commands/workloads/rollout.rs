@@ -9,7 +9,7 @@ use clap::Args;
 use scheduler_core::DeploymentId;
 use scheduler_core::spec::units::parse_duration;
 use scheduler_core::state::Outcome;
-use scheduler_formats::status::{DeploymentStatus, FailureStatus, Status, VersionStatus};
+use scheduler_formats::status::{DeploymentStatus, Status, VersionResult, VersionStatus};
 use tokio::time::{sleep, timeout};
 
 use crate::commands::operator::POLL_INTERVAL;
@@ -84,16 +84,11 @@ async fn unfinished_service(scheduler: &Scheduler<'_>, id: &DeploymentId) -> Str
     else {
         return "NAME".to_owned();
     };
-    let failed = deployment.failure.as_ref().and_then(owner_of);
+    let failed = deployment.failure.and_then(|it| it.workload);
     let open = deployment.services.into_iter().map(|it| it.name);
     let failed = deployment.failed.or(failed);
     let mut names = failed.into_iter().chain(open).chain(deployment.names);
     names.next().unwrap_or_else(|| "NAME".to_owned())
-}
-
-/// Returns the service or job of a failed task.
-fn owner_of(failure: &FailureStatus) -> Option<String> {
-    Some(failure.name.as_ref()?.split('@').next()?.to_owned())
 }
 
 /// Returns a further sentence if an earlier version of a service has worked.
@@ -104,7 +99,7 @@ async fn way_back(scheduler: &Scheduler<'_>, name: &str) -> String {
     match versions
         .iter()
         .skip(1)
-        .any(|it| it.outcome.as_deref() == Some("succeeded"))
+        .any(|it| it.result == Some(VersionResult::Succeeded))
     {
         true => format!(" `mesos rollback {name}` returns to the version that has worked."),
         false => String::new(),
@@ -186,7 +181,7 @@ async fn wait(
     loop {
         let deployment: DeploymentStatus = scheduler.get(&format!("deployments/{id}")).await?;
         if let Some(failure) = deployment.failure {
-            let owner = owner_of(&failure);
+            let owner = failure.workload.clone();
             let is_cause = deployment.failed.is_some();
             if explained.as_ref().is_none_or(|it| is_cause && *it != owner) {
                 print_text(&explain_failure(scheduler.cluster, &failure, &[]).await)?;
@@ -198,17 +193,11 @@ async fn wait(
         }
         for service in deployment.services {
             warnings.print(&service);
-            let name = service.name;
+            let (name, state) = (service.name.clone(), service.steady_summary().to_owned());
             if let Some(reason) = service.never_fits {
                 let advice = "It waits until that changes, or until you deploy a fix or remove it.";
                 return Err(format!("{name} can't fit: {reason}\n{advice}").into());
             }
-            // The countdown alone is no news, and neither is the age of a job's last run.
-            let parts = service.summary.split(", ");
-            let parts = parts.take_while(|it| !it.starts_with("next try"));
-            let state: String = parts
-                .map(|it| if it.ends_with(" ago") { "ended" } else { it })
-                .collect();
             if summaries.insert(name.clone(), state.clone()) != Some(state) {
                 print_hint(&format!("  {name} {}\n", service.summary))?;
             }

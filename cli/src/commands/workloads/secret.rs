@@ -1,4 +1,4 @@
-//! `mesos secret`. A value is never an argument, which other users could see.
+//! `mesos secrets`. A value is never an argument, which other users could see.
 
 use std::error::Error;
 use std::io::{self, IsTerminal as _, Read as _};
@@ -12,9 +12,8 @@ use serde::Deserialize;
 
 use super::rollout::Watch;
 use crate::output::hints::quote;
-use crate::output::print_text;
+use crate::output::{Format, print_text};
 use crate::scheduler::Scheduler;
-use crate::table::table;
 
 /// Maximum number of bytes to read. The scheduler's own limit is lower, and it reports that.
 const MAX_INPUT_BYTES: u64 = 4 << 20;
@@ -23,13 +22,16 @@ const MAX_INPUT_BYTES: u64 = 4 << 20;
 pub(crate) struct Secret {
     #[command(subcommand)]
     action: Option<Action>,
+    #[command(flatten)]
+    format: Format,
 }
 
 #[derive(Debug, Subcommand)]
 enum Action {
     /// Lists the names of the secrets. That is the default.
-    List,
+    List(Format),
     /// Sets a secret to the standard input. A single line loses its line end.
+    #[command(alias = "add")]
     Set {
         /// The secret's name.
         name: Name,
@@ -55,13 +57,8 @@ pub(super) struct Listed {
 impl Secret {
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
         match &self.action {
-            None | Some(Action::List) => {
-                let all = scheduler.get::<Vec<Listed>>("secrets").await?.into_iter();
-                print_text(&table(
-                    ["NAME", "CHANGED"],
-                    &Vec::from_iter(all.map(|it| [it.name, it.changed])),
-                ))
-            }
+            None => list(scheduler, self.format).await,
+            Some(Action::List(format)) => list(scheduler, *format).await,
             Some(Action::Set {
                 name,
                 restart,
@@ -86,6 +83,12 @@ impl Secret {
             }
         }
     }
+}
+
+async fn list(scheduler: &Scheduler<'_>, format: Format) -> Result<(), Box<dyn Error>> {
+    let all = scheduler.get::<Vec<Listed>>("secrets").await?;
+    let rows: Vec<_> = all.into_iter().map(|it| [it.name, it.changed]).collect();
+    format.print_table(["NAME", "CHANGED"], &rows)
 }
 
 /// Removes the secrets whose names start with a text.
@@ -124,7 +127,7 @@ async fn restart_users(
 fn read_value(name: &Name) -> Result<Bytes, Box<dyn Error>> {
     if io::stdin().is_terminal() {
         return Err(format!(
-            "A terminal would show the value. Pipe it in: `mesos secret set {} < FILE`",
+            "A terminal would show the value. Pipe it in: `mesos secrets set {} < FILE`",
             quote(name.as_str())
         )
         .into());

@@ -6,10 +6,8 @@ use std::{fs, io};
 
 use clap::Args;
 use scheduler_compose::{Files as _, Origins, Translation, is_compose};
-use scheduler_formats::status::{Edit, Receipt, Status};
-use scheduler_formats::{
-    Definitions, Difference, Document, Finding, MAX_DOCUMENT_BYTES, Variables,
-};
+use scheduler_formats::status::{Receipt, Status};
+use scheduler_formats::{Definitions, Document, Finding, MAX_DOCUMENT_BYTES, Variables};
 use serde_json::Value;
 
 use super::disk::Disk;
@@ -281,31 +279,23 @@ impl Sources {
             .map_err(|all| refuse(all.iter().map(|it| self.describe(&it.path, &it.message))))
     }
 
-    /// Words the changes in a receipt. Those of a Compose project show no value that may have come from `.env`.
+    /// Returns the keys whose values the scheduler must not show unasked.
+    pub(super) fn concealed_keys(&self) -> BTreeSet<&str> {
+        match &self.places {
+            Places::Files { .. } => BTreeSet::new(),
+            Places::Compose(origins) => origins.keys_with_variables(),
+        }
+    }
+
+    /// Words the changes in a receipt.
     pub(super) fn word_changes(&self, receipt: &Receipt) -> Vec<String> {
         let worded = receipt.changes.iter().skip(receipt.warnings.len());
-        let Places::Compose(origins) = &self.places else {
+        if receipt.conceals || self.concealed_keys().is_empty() {
             return worded.cloned().collect();
-        };
-        // A scheduler of release 1.13 sends only words. Their first lines have no values.
-        if receipt.edits.is_empty() {
-            return worded
-                .filter_map(|it| Some(it.lines().next()?.to_owned()))
-                .collect();
         }
-        let without_secrets = |mut edit: Edit| {
-            for difference in &mut edit.differences {
-                // Nothing tells where the former value came from, so any text may be a password.
-                if let Difference::Value { path, old, new } = difference
-                    && (origins.has_variables(edit.name.as_str(), path)
-                        || (path != "image" && (old.is_string() || new.is_string())))
-                {
-                    *difference = Difference::Changed { path: path.clone() };
-                }
-            }
-            edit.to_string()
-        };
-        receipt.edits.iter().cloned().map(without_secrets).collect()
+        // An earlier scheduler shows all values. The first line of each change has none.
+        let headings = worded.filter_map(|it| it.lines().next());
+        headings.map(str::to_owned).collect()
     }
 
     /// Puts the services and jobs that have no group into a team, unless the scheduler has them as they are named.
@@ -320,14 +310,6 @@ impl Sources {
                     *name = format!("{team}/{name}");
                 }
             }
-        }
-    }
-
-    /// Describes a refusal of the scheduler that has no path. Returns `None` if there is nothing to add.
-    pub(super) fn describe_refusal(&self, message: &str) -> Option<String> {
-        match &self.places {
-            Places::Files { .. } => None,
-            Places::Compose(origins) => Some(origins.describe_refusal(message)),
         }
     }
 

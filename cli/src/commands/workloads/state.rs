@@ -24,7 +24,7 @@ use super::state_uploads::StateUploads;
 use crate::commands::backup;
 use crate::find::is_active;
 use crate::output::status::headline;
-use crate::output::{hints, note, print_hint, print_text};
+use crate::output::{Format, hints, note, print_hint, print_pretty, print_text};
 use crate::scheduler::{Scheduler, Selection, Workloads as _};
 
 /// Maximum time for which a restore waits for the master. It also works without one.
@@ -33,7 +33,7 @@ const MASTER_TIMEOUT: Duration = Duration::from_secs(15);
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Summarizes a state.
-    Show(backup::Source),
+    Show(backup::Show),
     /// Writes a state as JSON, and its uploads beside it, also while its scheduler runs.
     #[group(skip)]
     Export {
@@ -49,21 +49,21 @@ pub(crate) enum Command {
         #[command(flatten)]
         uploads: StateUploads,
         /// The scheduler's key. The secrets are checked against it, and encrypted if they are not.
-        #[arg(long = "secrets_key", alias = "secrets-key", value_name = "FILE")]
+        #[arg(long = "secrets-key", alias = "secrets_key", value_name = "FILE")]
         key: Option<PathBuf>,
         /// The key of the export, if it has another one.
         #[arg(
-            long = "previous_secrets_key",
-            alias = "previous-secrets-key",
+            long = "previous-secrets-key",
+            alias = "previous_secrets_key",
             value_name = "FILE"
         )]
         previous_key: Option<PathBuf>,
         /// Leaves out the secrets that neither key decrypts, and lists them.
-        #[arg(long = "drop_lost_secrets", alias = "drop-lost-secrets")]
+        #[arg(long, alias = "drop_lost_secrets")]
         drop_lost_secrets: bool,
     },
     /// Lists the tasks and volumes that a restored state doesn't know.
-    Unknown,
+    Unknown(Format),
     /// Makes a service's unknown tasks its instances, without a restart.
     Adopt {
         /// The service, or a group. Its definition should be the one that the tasks run.
@@ -77,7 +77,7 @@ pub(crate) enum Command {
 impl Command {
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
         match self {
-            Self::Show(source) => show(&source.read().await?),
+            Self::Show(command) => show(command, &command.source.read().await?),
             Self::Export {
                 export: command,
                 uploads,
@@ -108,7 +108,10 @@ impl Command {
                 restore(command, uploads, export, &keys, scheduler.cluster).await?;
                 print_lost_secrets(&lost)
             }
-            Self::Unknown => {
+            Self::Unknown(Format { json: true }) => {
+                print_pretty(&scheduler.get::<serde_json::Value>("unknown").await?)
+            }
+            Self::Unknown(_) => {
                 print_unknown(&scheduler.get("unknown").await?, scheduler.cluster).await
             }
             Self::Adopt { name, volumes } => adopt(name, volumes, scheduler).await,
@@ -116,7 +119,7 @@ impl Command {
     }
 }
 
-fn show(export: &Export) -> Result<(), Box<dyn Error>> {
+fn show(command: &backup::Show, export: &Export) -> Result<(), Box<dyn Error>> {
     let (state, stamp) = (export.state()?, export.stamp());
     let tasks = state.workloads.values().flat_map(|it| it.tasks());
     let secrets = format!(
@@ -137,7 +140,7 @@ fn show(export: &Export) -> Result<(), Box<dyn Error>> {
         ("Volumes", state.known_volumes().len().to_string()),
         ("Secrets", secrets),
     ];
-    backup::show(&rows, export.size(), stamp.saved)
+    command.print(&rows, export.size(), stamp.saved)
 }
 
 async fn restore(
@@ -151,7 +154,7 @@ async fn restore(
     if command.zk.is_some() && export.plain_secrets() > 0 {
         return Err(
             "All clients of ZooKeeper could read the secrets in this state. Add the \
-                    --secrets_key of the schedulers to encrypt them"
+                    --secrets-key of the schedulers to encrypt them"
                 .into(),
         );
     }
@@ -246,7 +249,7 @@ fn print_lost_secrets(names: &[String]) -> Result<(), Box<dyn Error>> {
         return Ok(());
     }
     print_hint(&format!(
-        "These secrets were left out. Tasks that need them can't start until `mesos secret set NAME`:\n  {}\n",
+        "These secrets were left out. Tasks that need them can't start until `mesos secrets set NAME`:\n  {}\n",
         names.join("\n  ")
     ))
 }

@@ -13,7 +13,7 @@ use crate::output::note;
 #[derive(Debug, Args)]
 pub(crate) struct StateUploads {
     /// With --zk: the work directory of this machine's scheduler, which has the uploads.
-    #[arg(long = "scheduler_dir", alias = "scheduler-dir", value_name = "FOLDER")]
+    #[arg(long, alias = "scheduler_dir", value_name = "FOLDER")]
     #[arg(default_value = "/var/lib/mesos/scheduler")]
     scheduler_dir: PathBuf,
 }
@@ -33,7 +33,7 @@ impl StateUploads {
             .as_deref()
             .map_or(&*self.scheduler_dir, folder_of);
         copy_all(state, from, folder_of(output)).map_err(|failures| {
-            format!("{failures}The state is exported without these. Export on a server that has them; with --zk, check --scheduler_dir")
+            format!("{failures}The state is exported without these. Export on a server that has them; with --zk, check --scheduler-dir")
         })
     }
 

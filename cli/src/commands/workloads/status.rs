@@ -31,10 +31,11 @@ pub(crate) struct Show {
     /// Prints JSON.
     #[arg(long)]
     json: bool,
-    /// Lists all batches that have ended, and not only the latest.
+    /// Lists all batches that have ended, and not only the last 10. So does --json.
     #[arg(short, long)]
     all: bool,
-    /// Prints a line for each of these detached batches: running (also while it waits), success, failed or unknown.
+    /// Prints a line for each of these detached batches: running (also while it waits), success, failed or unknown. An
+    /// unknown one makes the exit status 1.
     #[arg(long, value_name = "ID", num_args = 1.., conflicts_with_all = ["subject", "json", "all"])]
     word: Vec<String>,
 }

@@ -5,22 +5,27 @@ use std::error::Error;
 
 use clap::Args;
 use scheduler_core::{Name, Version};
-use scheduler_formats::Shown;
 use scheduler_formats::status::VersionStatus;
+use scheduler_formats::{Document, Shown};
+use serde_json::Value;
 
 use super::subject::whole;
 use crate::output::hints::polish;
-use crate::output::{note, print_text};
+use crate::output::{note, print_pretty, print_text};
 use crate::scheduler::{Scheduler, Selection, Workloads as _};
+use crate::terminal;
 
 #[derive(Debug, Args)]
 pub(crate) struct Show {
     /// The service, job or group.
     #[arg(value_parser = whole)]
     pub(super) name: Name,
-    /// One of the versions that `mesos history NAME` lists. By default the current one.
-    #[arg(id = "of", value_name = "VERSION")]
-    version: Option<Version>,
+    /// The number or the time of a version that `mesos history NAME` lists. By default the current one.
+    #[arg(id = "of", value_name = "VERSION", value_parser = parse_version)]
+    version: Option<String>,
+    /// Prints JSON: a list of definitions, which `mesos deploy` also takes.
+    #[arg(long)]
+    json: bool,
 }
 
 #[derive(Debug, Args)]
@@ -31,6 +36,16 @@ pub(crate) struct History {
     /// Prints JSON.
     #[arg(long)]
     json: bool,
+}
+
+/// Checks the number or time of a version, and returns it as a parameter for the scheduler.
+pub(super) fn parse_version(text: &str) -> Result<String, &'static str> {
+    let number = text
+        .trim_start_matches('v')
+        .parse::<u32>()
+        .map(|it| it.to_string());
+    let parsed = number.or_else(|_| text.parse::<Version>().map(|it| it.to_string()));
+    parsed.map_err(|_| "write a number such as 3, or a time such as 2026-01-01T03:00:00Z")
 }
 
 impl Show {
@@ -45,7 +60,7 @@ impl Show {
             Some(names) => names,
             None => vec![self.name.to_string()],
         };
-        let version = self.version.map(|it| it.to_string()).unwrap_or_default();
+        let version = self.version.as_deref().unwrap_or_default();
         let mut texts = Vec::new();
         for name in names {
             let path = format!("definitions/{name}?version={version}");
@@ -58,7 +73,20 @@ impl Show {
             }
             texts.push(shown.text);
         }
-        print_text(&texts.join("---\n"))
+        if !self.json {
+            return print_text(&texts.join("---\n"));
+        }
+        let mut all = Vec::new();
+        for text in texts {
+            match Document::parse(text.as_bytes())
+                .map_err(|it| it.to_string())?
+                .value
+            {
+                Value::Array(documents) => all.extend(documents),
+                document => all.push(document),
+            }
+        }
+        print_pretty(&all)
     }
 }
 
@@ -67,7 +95,7 @@ impl History {
         let Some(names) = members(scheduler, &self.name).await? else {
             let all: Vec<VersionStatus> = scheduler.get(&format!("history/{}", self.name)).await?;
             return match self.json {
-                true => print_text(&format!("{:#}\n", serde_json::json!(all))),
+                true => print_pretty(&all),
                 false => print_text(&String::from_iter(all.into_iter().map(describe))),
             };
         };
@@ -77,7 +105,7 @@ impl History {
             all.insert(name, versions);
         }
         if self.json {
-            return print_text(&format!("{:#}\n", serde_json::json!(all)));
+            return print_pretty(&all);
         }
         let named = all.into_iter().flat_map(|(name, versions)| {
             let line =
@@ -109,6 +137,13 @@ fn describe(it: VersionStatus) -> String {
     let author = it.author.map(|author| format!(" by {author}"));
     let outcome = it.outcome.map(|outcome| format!(", {}", polish(&outcome)));
     let changes = it.changes.iter().map(|line| format!("\n  {line}"));
-    let parts = [it.version].into_iter().chain(author).chain(outcome);
+    // Scripts expect the time at the start of a line.
+    let number = it.number.filter(|_| terminal::size().is_some());
+    let number = number.map(|number| format!("{number:<3} "));
+    let parts = number
+        .into_iter()
+        .chain([it.version])
+        .chain(author)
+        .chain(outcome);
     String::from_iter(parts.chain(changes)) + "\n"
 }

@@ -6,7 +6,7 @@ use scheduler_batch::host::{self, BatchRequest, Reply};
 use scheduler_core::backend::Backend;
 use webui::{Cell, Column, Key, Listing, Query, Table, any_contains};
 
-use super::workloads::shorten;
+use super::workloads::{Condition, shorten};
 use super::{Visit, ago, batch, overview, seconds};
 use crate::batches::ask;
 use crate::error::Error;
@@ -49,7 +49,7 @@ pub(super) async fn read(
         .unwrap_or_default()
         .trim_matches('/');
     let names = match (path, name) {
-        ("" | "batches", "") => Vec::new(),
+        ("" | "batches" | "summary", "") => Vec::new(),
         ("batches" | "ui" | "output", _) => vec![name.to_owned()],
         _ => return shown,
     };
@@ -124,6 +124,18 @@ pub(super) fn urgency(state: State) -> Option<f64> {
         .iter()
         .position(|it| *it == state)
         .map(|it| it as f64)
+}
+
+/// Returns a batch's place among services and jobs. One with failures is in trouble until its results are collected.
+pub(super) fn condition(batch: &BatchStatus) -> Condition {
+    match batch.state {
+        _ if batch.counts.failed + batch.counts.lost > 0 && !batch.is_collected => {
+            Condition::InTrouble
+        }
+        State::Waiting => Condition::Starting,
+        State::Running => Condition::Running,
+        _ => Condition::Stopped,
+    }
 }
 
 /// Returns the address of a batch's page.

@@ -42,7 +42,15 @@ impl Version<'_> {
         let (visit, version) = (self.subject.visit, &self.status.version);
         let page = visit.link(&self.subject.workload.name);
         let link = format!("{page}?version={version}#definition");
-        Cell::link(ago(visit.call.now, self.revision.version), Some(link)).with_note(version)
+        let (number, age) = (
+            self.status.number,
+            ago(visit.call.now, self.revision.version),
+        );
+        Cell::link(
+            format!("{} ({age})", number.unwrap_or_default()),
+            Some(link),
+        )
+        .with_note(version)
     }
 
     fn author(&self) -> &str {

@@ -47,7 +47,7 @@ struct Row<'a> {
 impl Row<'_> {
     /// Returns the index of its state in [`STATES`].
     fn rank(&self) -> Option<usize> {
-        STATES.iter().position(|it| *it == self.status.state)
+        STATES.iter().position(|it| *it == self.status.state.word())
     }
 
     fn word(&self) -> &'static str {
@@ -150,7 +150,7 @@ fn columns<'a>() -> Vec<Column<Row<'a>>> {
             key: |it| Key::Number(it.rank().map(|rank| rank as f64)),
             cell: |it, _| {
                 let problem = it.status.problem.as_deref().unwrap_or_default();
-                Cell::state(&it.status.state).with_note(problem)
+                Cell::state(it.status.state.word()).with_note(problem)
             },
         },
         Column {

@@ -53,7 +53,7 @@ const PAGES: [(&str, Page, &str); 9] = [
     (
         "summary",
         overview::summary,
-        "Lists the most urgent services and jobs, for the master's front page.",
+        "Lists the most urgent services, jobs and batches, for the master's front page.",
     ),
     (
         "teams",

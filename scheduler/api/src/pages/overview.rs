@@ -19,6 +19,8 @@ struct Overview<'a> {
     master_url: Option<&'a str>,
     search: &'a str,
     info: Info,
+    /// The first few services, jobs and batches that are in trouble.
+    troubled: Vec<SummaryItem>,
     cards: [Card; 2],
     /// Number of the services' instances that are available, and that should be.
     instances: (usize, usize),
@@ -78,7 +80,11 @@ pub(super) fn overview(visit: &Visit<'_>, path: &[&str]) -> Result<Response, Err
     let preview = |list, sort| Query::preview(format!("{}{list}", visit.root), search, "all", sort);
     let (services, jobs) = (workloads::rows(visit, false), workloads::rows(visit, true));
     let availability = services.iter().filter_map(|it| it.status.availability);
+    let troubled = work(visit, services.iter().chain(&jobs))
+        .into_iter()
+        .filter(|it| it.is_troubled);
     let page = Overview {
+        troubled: troubled.take(Summary::MAX_ITEMS).collect(),
         root: &visit.root,
         master_url: visit.master_url.as_deref(),
         search,
@@ -106,25 +112,51 @@ pub(super) fn overview(visit: &Visit<'_>, path: &[&str]) -> Result<Response, Err
 
 pub(super) fn summary(visit: &Visit<'_>, path: &[&str]) -> Result<Response, Error> {
     refuse_more(visit, path)?;
-    let mut rows = Vec::from_iter(
+    let mut items = work(
+        visit,
         [false, true]
-            .into_iter()
-            .flat_map(|it| workloads::rows(visit, it)),
+            .map(|it| workloads::rows(visit, it))
+            .iter()
+            .flatten(),
     );
-    rows.sort_by_key(|it| it.condition as u8);
-    let item = |Row {
-                    status, condition, ..
-                }: &Row<'_>| SummaryItem {
-        name: status.name.clone(),
-        text: status.summary.clone(),
-        is_troubled: condition.is_bad(),
-        path: format!("ui/{}", status.name),
-    };
+    let total = items.len();
+    items.truncate(Summary::MAX_ITEMS);
     Ok(Response::json(&Summary {
-        title: "Services and jobs".to_owned(),
-        total: rows.len(),
-        items: rows.iter().take(Summary::MAX_ITEMS).map(item).collect(),
+        title: "Services, jobs and batches".to_owned(),
+        total,
+        items,
     }))
+}
+
+/// Returns these services and jobs together with the client's batches, the most urgent first.
+fn work<'a>(visit: &Visit<'_>, rows: impl Iterator<Item = &'a Row<'a>>) -> Vec<SummaryItem> {
+    let workloads = rows.map(|it| {
+        (
+            it.condition,
+            it.status.name.as_str(),
+            it.status.summary.clone(),
+            "ui",
+        )
+    });
+    let batches = (visit.batches.batches.iter()).map(|it| {
+        (
+            batches::condition(it),
+            it.name.as_str(),
+            it.summary(),
+            "batches",
+        )
+    });
+    let mut all: Vec<_> = workloads.chain(batches).collect();
+    all.sort_by_key(|(condition, ..)| *condition as u8);
+    let items = all
+        .into_iter()
+        .map(|(condition, name, text, folder)| SummaryItem {
+            name: name.to_owned(),
+            text,
+            is_troubled: condition.is_bad(),
+            path: format!("{folder}/{name}"),
+        });
+    items.collect()
 }
 
 pub(super) fn services(visit: &Visit<'_>, path: &[&str]) -> Result<Response, Error> {

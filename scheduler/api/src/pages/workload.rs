@@ -4,8 +4,8 @@ use askama::Template;
 use model::TaskId;
 use runtime::http::Response;
 use runtime_core::percent;
+use scheduler_core::Name;
 use scheduler_core::state::{Goal, RunResult, Workload};
-use scheduler_core::{Name, Version};
 use scheduler_formats::Shown;
 use scheduler_formats::status::{Status, VersionStatus};
 use task_names::{TaskName, shown_in};
@@ -44,6 +44,8 @@ struct Upper<'a> {
     buttons: Vec<Button>,
     rollout: Option<Rollout>,
     definition: Shown,
+    /// The address that shows the definition's concealed values, if it has any.
+    reveal_link: Option<String>,
     /// The version of the definition, unless it is the current one.
     earlier_version: Option<String>,
     /// The address of this page.
@@ -156,7 +158,7 @@ pub(super) fn select_task<'a>(workload: &'a Workload, text: &str) -> Option<&'a 
 impl Subject<'_> {
     fn upper(&self, chosen: Option<&str>, versions: &[VersionStatus]) -> Result<Upper<'_>, Error> {
         let (visit, workload) = (self.visit, self.workload);
-        let version = visit.call.parameter::<Version>("version")?;
+        let version = visit.call.version(workload)?;
         let revision = version.and_then(|it| workload.revisions.get(&it));
         let revision = revision.unwrap_or(&workload.current);
         let is_earlier = revision.version != workload.current.version;
@@ -164,6 +166,8 @@ impl Subject<'_> {
         let cut = is_cut.then(|| {
             format!("Only the {MAX_MEASURED_TASKS} instances that use most memory have figures.")
         });
+        let reveals = visit.call.flag("reveal", false)?;
+        let concealed = Shown::concealed(workload, revision).filter(|_| !reveals);
         let task = chosen.and_then(|it| select_task(workload, it));
         Ok(Upper {
             root: &visit.root,
@@ -176,7 +180,9 @@ impl Subject<'_> {
             is_failing: is_failing(workload, &self.status),
             buttons: self.buttons(),
             rollout: Rollout::of(self, versions.first()),
-            definition: Shown::new(workload, revision),
+            reveal_link: (concealed.is_some())
+                .then(|| format!("?version={}&reveal=true#definition", revision.version)),
+            definition: concealed.unwrap_or_else(|| Shown::new(workload, revision)),
             earlier_version: is_earlier.then(|| revision.version.to_string()),
             link: visit.link(&workload.name),
             instances: instances::table(self),

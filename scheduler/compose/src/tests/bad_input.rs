@@ -156,7 +156,10 @@ fn a_refusal_of_the_scheduler_gets_the_place_and_loses_the_values() {
         "compose.yaml:7: services.web.volumes[0] has '/***/***/a'"
     );
     assert_eq!(
-        origins.describe_refusal("no right for 'port:443', which 'team/shop/web' needs"),
+        origins.describe(
+            "(0)/ports(0)",
+            "is refused: no right for 'port:443', which 'team/shop/web' needs"
+        ),
         "compose.yaml:6: services.web.ports[1] is refused: no right for 'port:${P}', which 'team/shop/web' needs"
     );
 }

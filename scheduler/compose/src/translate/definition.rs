@@ -23,7 +23,6 @@ impl Definition {
             name,
             place: place.clone(),
             parts: BTreeMap::new(),
-            guarded: BTreeMap::new(),
         };
         let mut definition = Self { keys, origins };
         definition.locate(&format!("/{kind}"), place);
@@ -43,11 +42,6 @@ impl Definition {
     /// Records the origin of a path in the definition.
     pub(super) fn locate(&mut self, path: &str, place: &Place) {
         self.origins.parts.insert(path.to_owned(), place.clone());
-    }
-
-    /// Records the origin of a port or a path that may need a right.
-    pub(super) fn guard(&mut self, name: String, place: &Place) {
-        self.origins.guarded.insert(name, place.clone());
     }
 
     pub(super) fn set(&mut self, key: &str, place: &Place, value: impl Into<Value>) {

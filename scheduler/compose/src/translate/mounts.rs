@@ -149,7 +149,6 @@ impl<'a> Mounts<'a> {
             let volume =
                 json!({"path": target, "host": host, "read_only": read_only.then_some(true)});
             definition.push("volumes", place, volume);
-            definition.guard(host, place);
             return "that path on the agent".to_owned();
         }
         let (from, upload) = (

@@ -158,6 +158,5 @@ pub(super) fn add_ports(
             "loopback": is_loopback.then_some(true),
         });
         definition.push("ports", place, port);
-        definition.guard(number.to_string(), place);
     }
 }

@@ -17,6 +17,24 @@ pub(super) enum HostAccess<'a> {
     Privileged(&'static str),
 }
 
+impl HostAccess<'_> {
+    /// Returns the path of the task's setting that asks for it, or an empty one if that is not known.
+    pub(super) fn setting(&self, task: &Task) -> String {
+        let found = match self {
+            Self::Port(number) => (task.ports.iter())
+                .position(|it| it.publish == Some(*number))
+                .map(|index| format!("ports/{index}")),
+            Self::Path(path) => (task.volumes.iter())
+                .position(
+                    |it| matches!(source(task, it), Some(HostAccess::Path(own)) if own == *path),
+                )
+                .map(|index| format!("volumes/{index}")),
+            Self::User(_) | Self::Privileged(_) => None,
+        };
+        found.unwrap_or_default()
+    }
+}
+
 /// The users of a task.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Identity<'a> {

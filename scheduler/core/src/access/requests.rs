@@ -122,8 +122,9 @@ impl Rights {
         }
         match change {
             Change::Put { name, spec, .. } => {
-                self.change(name)?;
-                self.define(name, spec, facts)
+                let allowed = self.change(name);
+                (allowed.and_then(|()| self.define(name, spec, facts)))
+                    .map_err(|it| it.about(name, ""))
             }
             Change::Rollback(name, to) | Change::Revert(name, to) => {
                 self.change(name)?;
@@ -204,9 +205,10 @@ impl Rights {
                     _ => error.advice(),
                 };
                 Refusal::Forbidden(format!("{error}, which '{name}' needs for {cause}{advice}"))
+                    .about(name, &access.setting(&spec.task))
             })?;
         }
-        self.publish(name, ports)
+        self.publish(name, &spec.task, ports)
     }
 
     /// Checks that a network is open to a guest. A guest reaches every port there, while `use_services` is for published
@@ -227,7 +229,7 @@ impl Rights {
     }
 
     /// Checks ports below 1024. The right to all privileges includes that to single ports.
-    fn publish(&self, name: &Name, mut numbers: BTreeSet<u16>) -> Result<(), Refusal> {
+    fn publish(&self, name: &Name, task: &Task, mut numbers: BTreeSet<u16>) -> Result<(), Refusal> {
         let action = Action::DeployPrivileged;
         let object = |number: u16| format!("{PORT_PREFIX}{number}");
         numbers.retain(|it| !self.acls.lists(self.principal(), action, &object(*it)));
@@ -245,9 +247,10 @@ impl Rights {
             format!(". It needs the same for {}", others.join(", "))
         };
         let advice = error.advice();
-        Err(Refusal::Forbidden(format!(
+        let text = format!(
             "{error}, which '{name}' needs for publishing a port below 1024{advice}{others}"
-        )))
+        );
+        Err(Refusal::Forbidden(text).about(name, &HostAccess::Port(first).setting(task)))
     }
 
     /// Returns the rights that count for a workload's definition. A person must not lend one team those of another.

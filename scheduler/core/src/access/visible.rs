@@ -64,6 +64,20 @@ impl Rights {
         self.sees_all() || self.sees(name)
     }
 
+    /// Takes the names of the workloads that the client may not see out of a refusal's text, in which they have quotes.
+    /// Those in its `request` stay, since hiding only the existing ones would tell which exist.
+    pub fn hide_names(&self, text: &str, state: &State, request: &str) -> String {
+        let is_hidden = |name: &Name| {
+            state.workloads.contains_key(name)
+                && !self.may_view(name)
+                && !request.contains(name.as_str())
+        };
+        let names = text.split('\'').filter_map(|it| it.parse().ok());
+        names.filter(is_hidden).fold(text.to_owned(), |text, name| {
+            text.replace(&format!("'{name}'"), "a service of another team")
+        })
+    }
+
     fn sees_all(&self) -> bool {
         self.acls.allows_all(self.principal(), Action::ViewGroups)
             || !has_scheduler_rules(&self.acls)

@@ -180,6 +180,7 @@ impl Case {
             task,
             kind: job.map_or(Kind::Service(service), Kind::Job),
             notes: BTreeMap::new(),
+            concealed: [].into(),
         }
     }
 

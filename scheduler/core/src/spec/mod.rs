@@ -22,7 +22,7 @@ mod update;
 mod validate;
 mod volume;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -65,6 +65,10 @@ pub struct Spec {
     /// Texts that are stored and shown, but decide nothing, such as a job's `description`. A job's
     /// tasks get `owner` as `CHRONOS_JOB_OWNER`. A key that starts with `/` has a field as it was written.
     pub notes: BTreeMap<String, String>,
+    /// The keys of the short form whose values may be passwords, since they come from a Compose project's variables.
+    /// Lists, differences and pages leave those values out.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub concealed: BTreeSet<String>,
 }
 
 /// The kinds of workloads.

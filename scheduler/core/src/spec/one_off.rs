@@ -48,6 +48,7 @@ impl Spec {
             task,
             kind: Kind::Job(job),
             notes: BTreeMap::new(),
+            concealed: self.concealed.clone(),
         }
     }
 }

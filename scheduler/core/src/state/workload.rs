@@ -166,6 +166,9 @@ pub struct Revision {
     /// The version that introduced its configuration. Scaling keeps it. Instances with another one
     /// are outdated.
     pub config: Version,
+    /// Its place among its workload's versions, from 1. Earlier releases have stored none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub number: Option<u32>,
     /// The definition.
     pub spec: Spec,
     /// The user who has asked for it, if that is known.
@@ -185,6 +188,7 @@ impl Revision {
         Self {
             version,
             config,
+            number: None,
             has_bounded_limits: spec.task.may_exceed_requests(),
             spec,
             author: None,
@@ -328,6 +332,15 @@ pub struct Counts {
 }
 
 impl Workload {
+    /// Iterates over the versions with their numbers, the oldest first. Those without a stored one count back from the
+    /// first that has one, so no number changes when the oldest are dropped.
+    pub fn numbered_versions(&self) -> impl Iterator<Item = (u32, Version)> {
+        let mut indexed = (0..).zip(self.revisions.values());
+        let first = indexed.find_map(|(index, it)| Some(it.number?.saturating_sub(index)));
+        let counted = (first.unwrap_or(1)..).zip(self.revisions.values());
+        counted.map(|(count, it)| (it.number.unwrap_or(count), it.version))
+    }
+
     /// Returns whether `task` has the limits of a version that quota doesn't bound. Later versions keep them unbounded.
     pub(crate) fn has_unbounded_limits(&self, task: &Task) -> bool {
         self.revisions.values().any(|it| {

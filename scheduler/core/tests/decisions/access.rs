@@ -54,7 +54,7 @@ fn deploy(change: Change) -> Request {
 #[track_caller]
 fn assert_forbidden(cluster: &mut Cluster, request: Request, words: &str) {
     let answer = ask(cluster, ann(), request);
-    let is_forbidden = matches!(&answer, Err(Refusal::Forbidden(it)) if it.contains(words));
+    let is_forbidden = matches!(answer.as_ref().map_err(Refusal::reason), Err(Refusal::Forbidden(it)) if it.contains(words));
     assert!(is_forbidden, "expected '{words}': {answer:?}");
 }
 

@@ -98,6 +98,7 @@ fn spec(command: &str, kind: Kind) -> Spec {
         task,
         kind,
         notes: BTreeMap::new(),
+        concealed: [].into(),
     }
 }
 

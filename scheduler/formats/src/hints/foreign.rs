@@ -46,7 +46,7 @@ fn kubernetes(kind: &str) -> &'static str {
         "Service" => "give a port of the service `publish: NUMBER`, or name the service in `uses`",
         "Ingress" => "run nginx, HAProxy or Traefik as a service that `uses` the others",
         "ConfigMap" => "put its data into `env` or `files` of the service",
-        "Secret" => "store it with `mesos secret set NAME`, and use it as {secret: NAME}",
+        "Secret" => "store it with `mesos secrets set NAME`, and use it as {secret: NAME}",
         "PersistentVolumeClaim" => "give the service `volumes: [{path: /data, size: 1GB}]`",
         _ => "only `service: NAME` and `job: NAME` can be deployed",
     }

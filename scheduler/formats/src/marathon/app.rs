@@ -53,6 +53,7 @@ pub(crate) fn add_app(app: &Field<'_>, base: &str, found: &mut Definitions) {
         task,
         kind: Kind::Service(service),
         notes: BTreeMap::new(),
+        concealed: [].into(),
     };
     found.add(app, name, spec, super::definition);
 }

@@ -97,6 +97,7 @@ pub(crate) fn add_pod(pod: &Field<'_>, base: &str, found: &mut Definitions) {
         task,
         kind: Kind::Service(service),
         notes: BTreeMap::new(),
+        concealed: [].into(),
     };
     found.add(pod, name, spec, super::definition);
 }

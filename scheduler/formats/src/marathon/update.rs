@@ -152,6 +152,7 @@ fn keep_short_form(spec: &mut Spec, old: &Spec, is_same: impl Fn(&str) -> bool) 
     if is_same("taskKillGracePeriodSeconds") {
         spec.task.kill_grace = old.task.kill_grace;
     }
+    spec.concealed.clone_from(&old.concealed);
     let notes = old.notes.clone().into_iter();
     spec.notes
         .extend(notes.filter(|it| !written::is_field(&it.0)));

@@ -42,7 +42,12 @@ pub(crate) fn read(field: &Field<'_>, scope: &Scope<'_>, found: &mut Definitions
         };
         let description = field.get("description").filled();
         let notes = BTreeMap::from_iter(description.map(|it| ("description".to_owned(), it)));
-        let spec = Spec { task, kind, notes };
+        let spec = Spec {
+            task,
+            kind,
+            notes,
+            concealed: [].into(),
+        };
         let write = match spec.job() {
             Some(_) => chronos::definition,
             None => marathon::definition,

@@ -43,7 +43,9 @@ impl Evacuation {
                 Some(service) if service.count == Count::PerAgent => {}
                 Some(_) => {
                     evacuation.left += tasks.len();
-                    let summary = Status::brief(workload, state, now).summary;
+                    let summary = Status::brief(workload, state, now)
+                        .steady_summary()
+                        .to_owned();
                     evacuation.moving.push((name.to_string(), summary));
                 }
             }

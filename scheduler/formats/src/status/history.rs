@@ -14,6 +14,8 @@ use crate::differences;
 pub struct VersionStatus {
     /// Time of the change that created it.
     pub version: String,
+    /// Its number, by which users can also name it. Earlier releases don't send it.
+    pub number: Option<u32>,
     /// The user who has asked for it, if that is known.
     pub author: Option<String>,
     /// The end of its rollout, such as `succeeded`. `None` for a job that no deployment has run, and if it is not known.
@@ -61,6 +63,10 @@ impl VersionStatus {
             .chain(state.deployments.values());
         let own = all.filter(|it| it.actions().any(|action| action.name == workload.name));
         let deployments = BTreeMap::from_iter(own.map(|it| (it.version, &**it)));
+        let numbers: BTreeMap<_, _> = workload
+            .numbered_versions()
+            .map(|(number, it)| (it, number))
+            .collect();
         let before = [None]
             .into_iter()
             .chain(workload.revisions.values().map(Some));
@@ -69,6 +75,7 @@ impl VersionStatus {
             let is_revert = deployment.is_some_and(|it| it.reverts.is_some());
             Self {
                 version: it.version.to_string(),
+                number: numbers.get(&it.version).copied(),
                 author: (it.author.clone()).or(is_revert.then(|| "the scheduler".to_owned())),
                 outcome: result(workload, it).map(|it| it.to_string()),
                 result: result(workload, it),

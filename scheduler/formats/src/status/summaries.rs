@@ -10,7 +10,7 @@ use scheduler_core::teams;
 use scheduler_core::{Timestamp, shell_word};
 use task_names::shown_in;
 
-use super::{BATCH_LABEL, VolumeStatus, awaits_promotion, port_faults, result_word, rough};
+use super::{BATCH_LABEL, Remedy, VolumeStatus, awaits_promotion, port_faults, result_word, rough};
 
 /// Time for which a launch waits for room before its service or job needs attention.
 const STUCK_DELAY: Duration = Duration::from_secs(60);
@@ -18,12 +18,46 @@ const STUCK_DELAY: Duration = Duration::from_secs(60);
 /// Time for which a launch waits for its first offer before a summary says so.
 const OFFER_DELAY: Duration = Duration::from_secs(5);
 
+/// The parts of a summary, each with its wording without a time if it has one.
+#[derive(Default)]
+pub(super) struct Summary(Vec<(String, Option<String>)>);
+
+impl Summary {
+    pub(super) fn push(&mut self, part: String) {
+        self.0.push((part, None));
+    }
+
+    pub(super) fn extend(&mut self, part: Option<String>) {
+        self.0.extend(part.map(|it| (it, None)));
+    }
+
+    /// Adds a part that ends with a countdown or an age. `steady` is its start, and may be empty.
+    fn push_timed(&mut self, steady: &str, rest: &str) {
+        self.0
+            .push((format!("{steady}{rest}"), Some(steady.to_owned())));
+    }
+
+    /// Returns the whole text, and that without times if it differs.
+    pub(super) fn into_texts(self) -> (String, Option<String>) {
+        let whole: Vec<_> = self.0.iter().map(|it| it.0.as_str()).collect();
+        let steady = self
+            .0
+            .iter()
+            .map(|(part, steady)| steady.as_ref().unwrap_or(part).as_str());
+        let steady: Vec<_> = steady.filter(|it| !it.is_empty()).collect();
+        (
+            whole.join(", "),
+            (steady != whole).then(|| steady.join(", ")),
+        )
+    }
+}
+
 /// Returns the parts of a service's summary, and whether it is failing.
 pub(super) fn service_summary(
     workload: &Workload,
     state: &State,
     now: Timestamp,
-) -> (Vec<String>, bool) {
+) -> (Summary, bool) {
     if workload.is_removed {
         let volumes = VolumeStatus::of(workload, state).into_iter();
         let volumes = volumes.filter(|it| it.consumers.is_none()).count();
@@ -32,7 +66,7 @@ pub(super) fn service_summary(
             (0, volumes @ 2..) => format!("removed, keeps {volumes} volumes"),
             (tasks, _) => format!("stopping, {tasks} left"),
         };
-        return (vec![summary], false);
+        return (Summary(vec![(summary, None)]), false);
     }
     let is_up = |it: &&Instance| workload.is_available(it, now);
     let is_canary = |it: &&Instance| workload.canary().is_some_and(|of| of.config == it.config);
@@ -51,7 +85,7 @@ pub(super) fn service_summary(
     let (counts, is_short) = (workload.counts(), up < wanted as usize);
     let has_finished = finished > 0 && wanted == 0;
     let has_failed = workload.has_failed_instance(config);
-    let mut parts = Vec::new();
+    let mut parts = Summary::default();
     if !has_finished {
         parts.push(format!("{up}/{wanted}"));
         parts.extend((finished > 0).then(|| format!("{finished} finished")));
@@ -86,8 +120,9 @@ pub(super) fn service_summary(
         None => "running",
     };
     parts.push(word.to_owned());
-    let next = delay.filter(|it| it.until > now);
-    parts.extend(next.map(|it| format!("next try in {}", rough(it.until.since(now)))));
+    if let Some(next) = delay.filter(|it| it.until > now) {
+        parts.push_timed("", &format!("next try in {}", rough(next.until.since(now))));
+    }
     if workload.rebalance.is_some() {
         parts.push("rebalancing".to_owned());
     } else if imbalance(workload).is_some() {
@@ -132,8 +167,8 @@ pub(super) fn is_starved(workload: &Workload, now: Timestamp) -> bool {
 }
 
 /// Returns the parts of a job's summary, and whether its last run has failed.
-pub(super) fn job_summary(workload: &Workload, job: &Job, now: Timestamp) -> (Vec<String>, bool) {
-    let (runs, mut parts) = (&workload.runs, Vec::new());
+pub(super) fn job_summary(workload: &Workload, job: &Job, now: Timestamp) -> (Summary, bool) {
+    let (runs, mut parts) = (&workload.runs, Summary::default());
     if let Some(away) = workload.tasks().find(|it| it.phase == Phase::Unreachable) {
         // With volumes, the obstacle names the agent.
         parts.push(if away.keeps_volumes() {
@@ -144,32 +179,27 @@ pub(super) fn job_summary(workload: &Workload, job: &Job, now: Timestamp) -> (Ve
     } else if workload.tasks().next().is_some() {
         parts.push("running".to_owned());
     } else if let Some(run) = runs.active.first() {
-        let delay = rough(run.not_before.since(now));
-        parts.push(if run.not_before <= now {
-            "due".to_owned()
+        let next_try = format!(", next try in {}", rough(run.not_before.since(now)));
+        if run.not_before <= now {
+            parts.push("due".to_owned());
         } else if run.interruptions > 0 {
-            format!("interrupted, next try in {delay}")
+            parts.push_timed("interrupted", &next_try);
         } else {
-            format!("failing, next try in {delay}")
-        });
+            parts.push_timed("failing", &next_try);
+        }
     }
     match runs.history.back() {
         Some(last) => {
-            let result = result_word(&last.result);
-            parts.push(format!(
-                "last run {result} {} ago",
-                rough(now.since(last.ended))
-            ));
+            let (result, age) = (result_word(&last.result), rough(now.since(last.ended)));
+            parts.push_timed(&format!("last run {result}"), &format!(" {age} ago"));
         }
-        None if parts.is_empty() => parts.push("no run yet".to_owned()),
+        None if parts.0.is_empty() => parts.push("no run yet".to_owned()),
         None => {}
     }
-    match job.disabled {
-        true => parts.push("disabled".to_owned()),
-        false => parts.extend(
-            runs.next
-                .map(|it| format!("next run in {}", rough(it.since(now)))),
-        ),
+    if job.disabled {
+        parts.push("disabled".to_owned());
+    } else if let Some(next) = runs.next {
+        parts.push_timed("", &format!("next run in {}", rough(next.since(now))));
     }
     let has_failed =
         workload.deployment.is_none() && workload.stage != Stage::Done && !workload.is_removed;
@@ -234,7 +264,23 @@ fn import_command(workload: &Workload, state: &State, host: Option<&str>) -> Str
 }
 
 /// Returns the decision that ends a wait which may otherwise last for ever.
-pub(super) fn advice(workload: &Workload, state: &State, obstacle: &Obstacle) -> Option<String> {
+pub(super) fn advice(
+    workload: &Workload,
+    state: &State,
+    obstacle: &Obstacle,
+) -> Option<(Remedy, String)> {
+    let remedy = match obstacle {
+        Obstacle::Promotion => Remedy::Promote,
+        Obstacle::UnknownTask(_) | Obstacle::UnknownVolume(_) => Remedy::Adopt,
+        Obstacle::VolumesApart(..) => Remedy::MoveVolumes,
+        Obstacle::CopyUnchecked(_) => Remedy::OpenPort,
+        Obstacle::AgentDeactivated(_) => Remedy::Reactivate,
+        _ => Remedy::Abandon,
+    };
+    Some((remedy, word_advice(workload, state, obstacle)?))
+}
+
+fn word_advice(workload: &Workload, state: &State, obstacle: &Obstacle) -> Option<String> {
     let (name, spec) = (shell_word(workload.name.as_str()), workload.spec());
     let task_name = |id: &TaskId| shown_in(workload.name.as_str(), id.as_str());
     let has_volumes = spec.task.has_persistent_volumes();

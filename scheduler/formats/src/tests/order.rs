@@ -28,6 +28,7 @@ fn application() -> Vec<Definition> {
 
 fn stored(definition: &Definition) -> Workload {
     let revision = Revision {
+        number: None,
         unresolved: None,
         version: Timestamp(1),
         config: Timestamp(1),
@@ -135,5 +136,5 @@ fn a_finished_service_is_not_troubled() {
     let status = Status::full(&web, &Default::default(), Timestamp(2));
     assert_eq!((&*status.summary, status.is_troubled), ("finished", false));
     assert_eq!(status.availability.unwrap().wanted, 0);
-    assert_eq!(status.instances[0].state, "finished");
+    assert_eq!(status.instances[0].state.word(), "finished");
 }

@@ -152,6 +152,6 @@ fn a_port_that_does_not_answer_is_not_healthy() {
         early.summary,
         "1/1, running, node:31000 refuses connections behind port 8000 of other"
     );
-    assert_eq!(early.instances[0].state, "running");
+    assert_eq!(early.instances[0].state.word(), "running");
     assert!(!early.is_troubled && late.is_troubled);
 }

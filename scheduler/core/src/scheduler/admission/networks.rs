@@ -132,7 +132,8 @@ impl Admission<'_> {
                 };
                 return Err(Refusal::Conflict(format!(
                     "'{name}' uses '{used}', which {problem}, or remove it from those 'uses'"
-                )));
+                ))
+                .about(name, ""));
             }
         }
         if owners.len() > MAX_SERVICES {

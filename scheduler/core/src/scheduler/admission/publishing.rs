@@ -59,7 +59,8 @@ impl Admission<'_> {
                 return Err(Refusal::Conflict(format!(
                     "'{name}' needs the proxy: first remove the service, job or secret named '{}'",
                     proxy::NAME
-                )));
+                ))
+                .about(name, ""));
             }
         }
         self.check_users(edits)?;
@@ -123,12 +124,13 @@ impl Admission<'_> {
                     return Err(Refusal::Conflict(format!(
                         "'{user}' uses '{name}' from outside its private network: take both into it in one \
                          deployment, or publish the port"
-                    )));
+                    )).about(name, ""));
                 }
                 return Err(Refusal::Conflict(format!(
                     "'{user}' uses '{name}', which must stay a service with a TCP port: \
                      first remove it from those 'uses'"
-                )));
+                ))
+                .about(name, ""));
             }
         }
         Ok(())

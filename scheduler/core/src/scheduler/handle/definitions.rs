@@ -48,10 +48,12 @@ pub(crate) fn apply(store: &mut Store, mut edits: Edits, turn: &mut Turn<'_, '_>
     }
 }
 
-/// Gives a new version its author, and keeps limits unbounded that have been so.
+/// Gives a new version its author and its number, and keeps limits unbounded that have been so.
 fn complete(revision: &mut Revision, state: &State, name: &Name, turn: &Turn<'_, '_>) {
     revision.author.clone_from(&turn.author);
     let old = state.workloads.get(name);
+    let latest = old.and_then(|it| it.numbered_versions().last());
+    revision.number = Some(latest.map_or(1, |(number, _)| number.saturating_add(1)));
     revision.has_bounded_limits &=
         !old.is_some_and(|it| it.has_unbounded_limits(&revision.spec.task));
 }

@@ -7,6 +7,7 @@ use std::path::Path;
 use std::process::Command;
 
 use serde_json::Value;
+use tests::http;
 
 use super::{ServiceCluster, assert_has, mesos_at, run};
 
@@ -168,6 +169,63 @@ fn a_project_is_tried_stored_printed_and_changed() {
     assert_has(&tried, "  image: changed");
     assert!(!tried.contains("hunter"), "{tried}");
     assert_has(&mesos(1, "status migrate"), "Did you mean 'shop/migrate'?");
+}
+
+#[test]
+fn values_from_variables_are_shown_only_on_request() {
+    let (site, folder) = (ServiceCluster::start(21_700), tempfile::tempdir().unwrap());
+    let project = "name: shop
+services:
+  db:
+    image: db:$A
+    command: [serve, $A]
+    labels: {owner: $A}
+    env_file: db.env
+    healthcheck: {test: check $A}
+    deploy: {replicas: 0}";
+    fs::write(folder.path().join("compose.yaml"), project).unwrap();
+    let mut told = String::new();
+    for value in ["hunter2", "hunter3"] {
+        for file in [".env", "db.env"] {
+            fs::write(folder.path().join(file), format!("A={value}")).unwrap();
+        }
+        told += &run(
+            mesos_at(site.cluster.address).current_dir(folder.path()),
+            0,
+            "deploy --no-wait .",
+            "",
+        );
+    }
+    site.mesos(0, "rollback --no-wait shop/db 1", "");
+    for command in [
+        "status shop/db",
+        "status --json",
+        "why shop/db",
+        "history shop",
+        "history shop --json",
+    ] {
+        told += &site.mesos(0, command, "");
+    }
+    for page in [
+        "/",
+        "/services",
+        "/deployments",
+        "/summary",
+        "/ui/shop/db",
+        "/ui/shop/db?version=2",
+    ] {
+        told += &http::get(site.address, page).text();
+    }
+    assert!(
+        told.contains("env.A: changed") && !told.contains("hunter"),
+        "{told}"
+    );
+    assert_has(&site.mesos(0, "show shop/db --json", ""), "hunter2");
+    assert_has(
+        &http::get(site.address, "/ui/shop/db?version=2&reveal=true").text(),
+        "hunter3",
+    );
+    assert_has(&site.mesos(1, "show shop/db 4", ""), "has no version 4");
 }
 
 #[test]

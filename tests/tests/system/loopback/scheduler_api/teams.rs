@@ -41,6 +41,41 @@ fn rules(groups: &[&str]) -> String {
     json!({"permissive": false, "view_groups": groups, "change_groups": groups, "deploy_as_users": users}).to_string()
 }
 
+fn refusals_have_facts_and_name_no_other_team(site: &ServiceCluster) {
+    let deploy = |login, name: &str, port: u16| {
+        let service = json!({"service": name, "command": "true", "instances": 0, "ports": [{"publish": port}]});
+        site.call_as(login, "POST /v1/workloads", &json!([service]))
+            .json()
+    };
+    let facts = |refusal: Value| json!([refusal["code"], refusal["workload"], refusal["path"]]);
+    assert_eq!(
+        facts(deploy(ANN, "shop/low", 80)),
+        json!(["forbidden", "shop/low", "(0)/ports(0)"])
+    );
+    assert_eq!(
+        facts(deploy(ANN, "blog/new", 27_399)),
+        json!(["forbidden", "blog/new", "(0)"])
+    );
+
+    deploy(OPS, "blog/front", 27_399);
+    let taken = deploy(ANN, "shop/front", 27_399).to_string();
+    assert!(
+        taken.contains("a service of another team has that port") && !taken.contains("blog"),
+        "{taken}"
+    );
+    assert_has(
+        &deploy(OPS, "shop/front", 27_399).to_string(),
+        "'blog/front' has that port",
+    );
+    // Marathon's clients fail on keys that they don't know.
+    assert_eq!(
+        site.call_as(ANN, "GET /v2/apps/none", &Value::Null)
+            .json()
+            .get("code"),
+        None
+    );
+}
+
 #[test]
 fn rules_hold_in_all_apis_events_and_pages() {
     let mut site = ServiceCluster::start(27_300);
@@ -117,6 +152,7 @@ fn rules_hold_in_all_apis_events_and_pages() {
     ] {
         assert_eq!(site.call_as(ANN, call, &none).status, status, "{call}");
     }
+    refusals_have_facts_and_name_no_other_team(&site);
     assert_eq!(site.call_as(OPS, "GET /v1/evacuate/S0", &none).status, 200);
     let history = site.call_as(ANN, "GET /v1/history/shop/web", &none).json();
     assert_eq!(history[0]["author"], "ann");
