@@ -1,9 +1,13 @@
 //! Tells how far the machines have applied the roster, so that no command promises more.
 
+use std::error::Error;
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use client::{gateway, settings};
+use futures_util::future::join_all;
 use setup::Secret;
-use setup::api::{credentials, operate_as};
+use setup::api::{credentials, operate_as, operate_at};
 use setup::protocol::{ListedMachine, Listing, MachineState, Request};
 use tokio::time::{Instant, sleep};
 
@@ -12,6 +16,46 @@ use crate::output::some_of;
 /// Maximum time that a command waits for the machines. Those of a large cluster can take half a minute.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// A server's own view of the cluster, or the reason why it gives none.
+type View = Result<Listing, Box<dyn Error>>;
+
+/// The view of each server.
+pub(crate) struct Views(pub(crate) Vec<(Ipv4Addr, View)>);
+
+impl Views {
+    /// Asks all servers of a cluster from `mesos init`. A gateway gives only its own view, so it is asked once.
+    pub(crate) async fn ask() -> Self {
+        let servers = settings::selected().map_or(&[][..], |it| &it.servers);
+        let count = gateway::selected().map_or(servers.len(), |_| 1);
+        let ask = async |server: Ipv4Addr| {
+            let (principal, secret) = credentials()?;
+            operate_at(&[server], &principal, &secret, Request::List).await
+        };
+        Self(
+            join_all(
+                servers
+                    .iter()
+                    .take(count)
+                    .map(async |it| (*it, ask(*it).await)),
+            )
+            .await,
+        )
+    }
+
+    /// Returns the view of a server in the majority, if any answers. Earlier releases don't tell theirs, so the server
+    /// that hears most machines counts.
+    pub(crate) fn best(&self) -> Option<&Listing> {
+        let is_silent = |it: &&ListedMachine| matches!(it.state, MachineState::Silent(_));
+        let listings = self.0.iter().flat_map(|(_, listing)| listing);
+        listings.min_by_key(|it| {
+            (
+                it.is_from_minority,
+                it.machines.iter().filter(is_silent).count(),
+            )
+        })
+    }
+}
 
 /// Returns a machine's address, with its name if it has one.
 pub(crate) fn label(machine: &ListedMachine) -> String {

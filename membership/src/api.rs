@@ -211,12 +211,25 @@ pub async fn operate_as<T: DeserializeOwned>(
     secret: &Secret,
     request: Request,
 ) -> Result<T> {
-    let cluster = selected()?;
+    operate_at(&selected()?.servers, principal, secret, request).await
+}
+
+/// Does the same at some of the cluster's servers.
+///
+/// # Errors
+///
+/// The same as for [`operate`].
+pub async fn operate_at<T: DeserializeOwned>(
+    servers: &[Ipv4Addr],
+    principal: &str,
+    secret: &Secret,
+    request: Request,
+) -> Result<T> {
     let call = Call::Operate {
         principal: principal.to_owned(),
         secret: secret.clone(),
         request,
     };
-    let servers = Servers::new(&cluster.authority, &cluster.servers)?;
+    let servers = Servers::new(&selected()?.authority, servers)?;
     Ok(servers.call(&call).await?)
 }

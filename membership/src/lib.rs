@@ -12,10 +12,12 @@
 //! | [`gateway`], `logins`, [`relay`] | the one port through which people reach all daemons |
 //! | [`store`], [`config`], `users`, [`files`] | the machine's state, and the files that follow from it |
 //! | [`upgrade`] | brings the settings of a new release into those files, and keeps the operator's changes |
+//! | [`backup_marker`] | the result of the latest daily backup |
 //! | [`services`], [`zookeeper`] | the machine's daemons |
 
 pub mod agent;
 pub mod api;
+pub mod backup_marker;
 pub mod config;
 pub mod files;
 pub mod gateway;
@@ -135,6 +137,8 @@ async fn run_server(machine: Machine, servers: Servers) -> Result<ExitReason> {
         Box::new(system),
     )
     .await?;
+    let has_failed = || f64::from(u8::from(backup_marker::has_failed()));
+    (chassis.node.metrics()).pull_gauge("membership/backup_failed", has_failed);
     gateway::install(&chassis.node, &machine, published)?;
     Ok(daemon::serve(&chassis.node, std::future::pending()).await)
 }

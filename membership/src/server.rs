@@ -70,6 +70,11 @@ const METRICS: &[Description] = &[
         "Requests that the gateway has refused, because it or their login had too many.",
     ),
     Description::gauge(
+        "membership/backup_failed",
+        "membership_backup_failed",
+        "1 if this server's latest daily backup has failed.",
+    ),
+    Description::gauge(
         "membership/roster_entries",
         "membership_roster_entries",
         "Machines and logins in the roster, including removed and revoked ones.",

@@ -24,7 +24,7 @@ use crate::protocol::Grant;
 use crate::services::{Service, accepts, has_systemd, run, systemctl};
 use crate::update::{LocalState, Update};
 use crate::zookeeper::{CLIENT_PORT, USER};
-use crate::{Result, config, now, store, upgrade, users};
+use crate::{Result, backup_marker, config, now, store, upgrade, users};
 
 /// The file that exists while ZooKeeper must restart. It has the start and the end of the certificate in use, in seconds
 /// since 1970. Release 1.12 wrote only the end.
@@ -84,6 +84,7 @@ impl Host for System {
             host_name: fs::read_to_string("/proc/sys/kernel/hostname")
                 .ok()
                 .map(|it| it.trim().to_owned()),
+            has_failed_backup: backup_marker::has_failed(),
         }
     }
 

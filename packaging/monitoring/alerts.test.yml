@@ -19,7 +19,16 @@ tests:
       - {series: 'mesos_membership_machine_lagging{instance="a", machine="10.0.0.4", state="silent"}', values: 1x60}
       - {series: 'mesos_membership_machine_lagging{instance="b", machine="10.0.0.4", state="silent"}', values: 1x60}
       - {series: 'mesos_membership_machine_lagging{instance="a", machine="ok", state="behind"}', values: 1x3}
+      - {series: 'mesos_membership_backup_failed{instance="a"}', values: 0x50 1x10}
+      - {series: 'mesos_membership_backup_failed{instance="ok"}', values: 1x50 0x10}
     alert_rule_test:
+      - alertname: MesosBackupFailed
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "a"}
+            exp_annotations:
+              summary: "The daily backup on a has failed."
+              description: "`journalctl -u mesos-backup` there says why, and `systemctl start mesos-backup` repeats it."
       - alertname: MesosRosterNotApplied
         eval_time: 1h
         exp_alerts:

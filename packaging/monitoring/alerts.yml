@@ -17,6 +17,12 @@ groups:
         annotations:
           summary: "mesos-membership on {{ $labels.machine }} is {{ $labels.state }}."
           description: "Removed logins may still work there, and its certificate can expire. `mesos doctor` says what to do."
+      - alert: MesosBackupFailed
+        expr: mesos_membership_backup_failed == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "The daily backup on {{ $labels.instance }} has failed."
+          description: "`journalctl -u mesos-backup` there says why, and `systemctl start mesos-backup` repeats it."
       - alert: MesosNoLeader
         expr: >-
           (sum by (cluster) (mesos_master_elected) or 0 * sum by (cluster) (up{job=~"mesos-master.*"})) != 1

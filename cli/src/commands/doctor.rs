@@ -1,12 +1,18 @@
 //! `mesos doctor`: gathers [`Facts`] about a cluster, and prints the findings of the [`checks`].
+//!
+//! The daemons that don't respond or are missing are [`suspects`]. Each gets a direct [`contact`], from which [`outages`] tells the cause.
 
 mod checks;
+mod contact;
 mod defaults;
 mod facts;
 mod full_disks;
 mod machines;
+mod outages;
+mod own_address;
 mod probe;
 mod schedulers;
+mod suspects;
 mod zookeeper;
 
 use std::error::Error;
@@ -15,12 +21,15 @@ use std::fmt::Write as _;
 use clap::Args;
 use client::cluster::Cluster;
 use serde::Serialize;
-use setup::api::{CallError, operate};
-use setup::protocol::{Listing, Request};
+use setup::api::CallError;
 
 use self::facts::Facts;
 use crate::output::hints::polish;
 use crate::output::{print, print_text};
+use crate::roster::Views;
+
+/// The advice of a finding whose cause the check `outages` names.
+const SEE_OUTAGES: &str = "See the check `outages`.";
 
 /// Checks a cluster.
 #[derive(Debug, Args)]
@@ -32,7 +41,7 @@ pub(crate) struct Doctor {
 }
 
 /// The weight of a finding.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 enum Level {
     Ok,
@@ -55,57 +64,77 @@ struct Finding {
 impl Doctor {
     /// Checks the cluster whose master is at `locator`.
     pub(crate) async fn run(&self, cluster: &Cluster, locator: &str) -> Result<(), Box<dyn Error>> {
-        let (findings, error) = match Facts::gather(cluster, locator).await {
-            Ok(facts) => (findings(&facts).await, None),
-            // Without a master, ZooKeeper or a full disk is the likely cause.
-            Err(error) => {
-                let (ensemble, disks) =
-                    tokio::join!(zookeeper::ask_locator(locator), full_disks::ask(cluster));
-                let mut findings = ensemble
-                    .as_ref()
-                    .map(checks::without_master)
-                    .unwrap_or_default();
-                findings.extend(checks::nearly_full(&disks));
-                if findings.is_empty() {
-                    return Err(error.into());
-                }
-                (findings, Some(error))
-            }
+        let (facts, views) = tokio::join!(Facts::gather(cluster, locator), Views::ask());
+        let error = match facts {
+            Ok(facts) => return self.conclude(&findings(facts, &views).await),
+            Err(error) => error,
         };
-        match self.json {
-            true => print(format!("{}\n", serde_json::to_string(&findings)?).as_bytes())?,
-            false => print_text(&report(&findings)?)?,
+        let (ensemble, disks, outages) = tokio::join!(
+            zookeeper::ask_locator(locator),
+            full_disks::ask(cluster),
+            contact::examine(suspects::without_master(&views))
+        );
+        let mut findings = outages::findings(&outages);
+        findings.extend(machines::without_majority(&views));
+        let is_explained = findings.iter().any(|it| it.level == Level::Fail);
+        findings.extend(ensemble.iter().flat_map(checks::without_master));
+        findings.extend(checks::nearly_full(&disks));
+        if !findings.is_empty() {
+            self.print(&findings)?;
         }
-        let failures = findings.iter().filter(|it| it.level == Level::Fail).count();
-        match (error, failures) {
-            (Some(error), _) => Err(error.into()),
-            (None, 0) => Ok(()),
-            (None, 1) => Err("Found 1 problem.".into()),
-            (None, _) => Err(format!("Found {failures} problems.").into()),
+        Err(if is_explained {
+            "No master leads. Tasks that run go on.".into()
+        } else {
+            error.into()
+        })
+    }
+
+    /// Checks this machine. Fails if it has lost its address, which would distort all other findings.
+    pub(crate) fn check_own_machine(&self) -> Result<(), Box<dyn Error>> {
+        own_address::check().map_or(Ok(()), |it| self.conclude(&[it]))
+    }
+
+    fn conclude(&self, findings: &[Finding]) -> Result<(), Box<dyn Error>> {
+        self.print(findings)?;
+        match findings.iter().filter(|it| it.level == Level::Fail).count() {
+            0 => Ok(()),
+            1 => Err("Found 1 problem.".into()),
+            failures => Err(format!("Found {failures} problems.").into()),
         }
+    }
+
+    fn print(&self, findings: &[Finding]) -> Result<(), Box<dyn Error>> {
+        if self.json {
+            return print(format!("{}\n", serde_json::to_string(findings)?).as_bytes());
+        }
+        print_text(&report(findings)?)
     }
 }
 
-/// Runs the checks for which the user's login suffices.
-async fn findings(facts: &Facts) -> Vec<Finding> {
-    match operate::<Listing>(Request::List).await {
-        Ok(listing) => {
-            let offers = checks::is_upgraded(facts).then(|| defaults::offers(&listing));
-            [
-                checks::all(facts),
-                machines::check(&listing),
-                offers.unwrap_or_default(),
-            ]
-            .concat()
-        }
-        Err(error) => match error.downcast_ref() {
-            Some(CallError::Refused { status: 403, .. }) => checks::for_member(facts),
-            Some(CallError::Unreachable(_) | CallError::Refused { status: 500.., .. }) => {
-                [checks::all(facts), vec![machines::without_servers(&*error)]].concat()
-            }
-            _ => checks::all(facts),
-        },
+/// Runs the checks for which the user's login suffices. The causes of outages come first.
+async fn findings(mut facts: Facts, views: &Views) -> Vec<Finding> {
+    let mut errors = views.0.iter().filter_map(|(_, view)| view.as_ref().err());
+    if errors.any(|it| {
+        matches!(
+            it.downcast_ref(),
+            Some(CallError::Refused { status: 403, .. })
+        )
+    }) {
+        return checks::for_member(&facts);
     }
+    let outages = contact::examine(suspects::of(&facts, views)).await;
+    facts.distrust(&outages);
+    let mut findings = outages::findings(&outages);
+    findings.extend(checks::all(&facts));
+    findings.extend(machines::without_majority(views));
+    if let Some(listing) = views.best().filter(|it| !it.is_from_minority) {
+        findings.extend(machines::check(listing, &outages));
+        findings.extend(machines::backups(listing));
+        if checks::is_upgraded(&facts) {
+            findings.extend(defaults::offers(listing));
+        }
+    }
+    findings
 }
 
 fn report(findings: &[Finding]) -> Result<String, std::fmt::Error> {

@@ -316,6 +316,9 @@ pub struct Report {
     pub applied: Option<u64>,
     /// The reason why its latest update has failed.
     pub error: Option<String>,
+    /// Whether its latest daily backup has failed. Earlier releases don't send it.
+    #[serde(default)]
+    pub has_failed_backup: bool,
 }
 
 impl Report {
@@ -401,6 +404,9 @@ pub struct Listing {
     /// The cluster's defaults. Earlier releases send none.
     #[serde(default)]
     pub defaults: Adopted,
+    /// Whether the server is cut off from most others, so that it takes healthy machines for silent.
+    #[serde(default)]
+    pub is_from_minority: bool,
 }
 
 impl Listing {
@@ -434,6 +440,9 @@ pub struct ListedMachine {
     /// The state of its files.
     #[serde(default)]
     pub state: MachineState,
+    /// Whether its latest daily backup has failed.
+    #[serde(default)]
+    pub has_failed_backup: bool,
 }
 
 /// The extent to which a machine has applied the roster.

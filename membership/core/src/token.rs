@@ -104,7 +104,7 @@ impl Ticket {
                 "mesos logins add NAME".to_owned()
             }
             TokenKind::Member => "mesos teams add TEAM MEMBER".to_owned(),
-            kind => format!("mesos token {}", kind.name()),
+            kind => format!("mesos tokens add {}", kind.name()),
         }
     }
 }
@@ -131,7 +131,7 @@ pub struct Token {
 pub enum TokenError {
     /// It has another form.
     #[error(
-        "This is no token. Tokens begin with `{PREFIX}-`; `mesos init` prints them, and `mesos token` makes new ones."
+        "This is no token. Tokens begin with `{PREFIX}-`; `mesos init` prints them, and `mesos tokens add` makes new ones."
     )]
     Foreign,
     /// It has this later format.

@@ -25,6 +25,8 @@ pub struct LocalState {
     pub zookeeper_certificate: Option<Range<Duration>>,
     /// The machine's host name.
     pub host_name: Option<String>,
+    /// Whether its latest daily backup has failed.
+    pub has_failed_backup: bool,
 }
 
 impl LocalState {
@@ -109,6 +111,7 @@ impl Updater {
                 .or_else(|| local.host_name.clone()),
             applied: self.applied,
             error: self.error.clone(),
+            has_failed_backup: local.has_failed_backup,
         }
         .shortened()
     }

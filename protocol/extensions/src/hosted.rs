@@ -5,6 +5,7 @@ use model::acls::{Acls, Action};
 use model::teams;
 
 const CONFINED_LABEL: &str = "mesos.confined";
+const HOSTED_LABEL: &str = "mesos.hosted";
 
 /// The key of the label from [`mark_owner`].
 pub const OWNER_LABEL: &str = "mesos.owner";
@@ -18,6 +19,16 @@ const MAX_USER_BYTES: usize = 64;
 
 /// The users that are no person's on any machine.
 const SYSTEM_USERS: [&str; 3] = ["root", teams::DEFAULT_USER, "mesos-proxy"];
+
+/// Marks a framework that a scheduler hosts. It is connected as long as that scheduler.
+pub fn mark_hosted(labels: &mut Option<Labels>) {
+    crate::add(labels, HOSTED_LABEL, "true".to_owned());
+}
+
+/// Returns whether a framework has the label of [`mark_hosted`].
+pub fn is_hosted(labels: Option<&Labels>) -> bool {
+    crate::find(labels, HOSTED_LABEL).is_some()
+}
 
 /// Asks the master to confine a framework that the rules would admit as it is.
 pub fn ask_for_confinement(labels: &mut Option<Labels>) {

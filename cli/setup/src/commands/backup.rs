@@ -17,6 +17,7 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use membership::backup_marker;
 
 use self::archive::Contents;
 use self::rotation::{PARTIAL_PREFIX, Rotation};
@@ -39,7 +40,8 @@ pub struct Backup {
     /// The file to write, a folder for a file with the time in its name, or `-` for the standard output.
     #[arg(short, long, default_value = ".", value_name = "PATH")]
     output: PathBuf,
-    /// Takes --output as a folder, and keeps only this many backups there. Fails if the disk is nearly full.
+    /// Takes --output as a folder, and keeps only this many backups there. Fails if the disk is nearly full, and
+    /// `mesos doctor` reports a failure until the next success.
     #[arg(long, value_name = "COUNT")]
     keep: Option<NonZeroUsize>,
 }
@@ -60,7 +62,16 @@ impl Backup {
         if is_piped && (self.keep.is_some() || io::stdout().is_terminal()) {
             return Err("--output=- needs a file or a pipe behind it, and no --keep.".into());
         }
-        let contents = sources::read(&server).await?;
+        let backup = self.make(&server, is_piped);
+        if self.keep.is_some() {
+            backup_marker::record(backup).await
+        } else {
+            backup.await
+        }
+    }
+
+    async fn make(&self, server: &Machine, is_piped: bool) -> Result<()> {
+        let contents = sources::read(server).await?;
         let place = if is_piped {
             let written = contents.pack(io::stdout().lock());
             written.map_err(|error| format!("Can't write the backup: {error}"))?;

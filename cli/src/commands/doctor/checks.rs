@@ -3,6 +3,7 @@
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -15,8 +16,8 @@ use webui::format::{ago, percent};
 use super::facts::{Daemon, Facts, HOARDING_SECS, Kind};
 use super::probe::Metrics;
 use super::zookeeper::Ensemble;
-use super::{Finding, Level};
-use crate::agent_name::{label_of_missing, name_of};
+use super::{Finding, Level, SEE_OUTAGES};
+use crate::agent_name::label_of_missing;
 use crate::output::hints::quote;
 use crate::output::some_of;
 
@@ -24,6 +25,7 @@ use crate::output::some_of;
 const MAX_CLOCK_SKEW_SECS: f64 = 2.0;
 /// Age of a waiting batch from which its team counts as starved, if it runs nothing.
 const STARVED_AFTER: Duration = Duration::from_secs(600);
+const DAY_SECS: f64 = 86_400.0;
 const CERTIFICATE_WARN_DAYS: f64 = 30.0;
 const CERTIFICATE_FAIL_DAYS: f64 = 7.0;
 /// Free fraction of a disk. Agents remove all old sandboxes at 10%, by default.
@@ -282,23 +284,17 @@ fn agents(facts: &Facts) -> Vec<Finding> {
             .map(|it| format!("{} ({})", label_of_missing(it), it.reason))
             .collect()
     };
-    let unreachable = facts
-        .missing
-        .iter()
-        .find(|it| it.state == Absence::Unreachable);
     check.report(
         Level::Fail,
         "Unreachable",
         &missing(&[Absence::Unreachable]),
-        &format!("Check the machine, and the log of mesos-agent on it. If it is retired, `mesos drain --gone {}` \
-         removes it.", quote(unreachable.map_or("", name_of))),
+        SEE_OUTAGES,
     );
     check.report(
         Level::Warn,
         "Not connected",
         &missing(&[Absence::Disconnected, Absence::Recovering]),
-        "That is normal during a restart. If it lasts, read the log of mesos-agent there, and check that the master \
-         can connect back to its address and port.",
+        "That is normal during a restart. If it lasts, see the check `outages`.",
     );
     check.report(
         Level::Warn,
@@ -338,8 +334,7 @@ fn addresses(facts: &Facts) -> Vec<Finding> {
         Level::Fail,
         "No response from here",
         &daemons_with(facts, |it| it.answer.clone().err()),
-        "Open the port in the firewall, or correct --ip and --advertise_ip. With TLS, set \
-         LIBPROCESS_SSL_ENABLED here, too.",
+        SEE_OUTAGES,
     );
     check.report(
         Level::Warn,
@@ -361,12 +356,14 @@ fn addresses(facts: &Facts) -> Vec<Finding> {
 fn clocks(facts: &Facts) -> Vec<Finding> {
     let mut check = Check::new("clocks");
     let clock = |daemon: &Daemon| daemon.answer.as_ref().ok()?.clock;
-    let leader = facts.daemons.iter().find(|it| it.kind == Kind::Leader);
-    let Some((earliest, latest)) = leader.and_then(clock) else {
-        let text = "Not compared, because the leading master doesn't respond";
-        check.add(Level::Warn, text, "See the addresses.");
-        return check.findings;
-    };
+    // The reference is the median of the daemons' machines. This machine breaks a tie.
+    let by_host: BTreeMap<_, _> = (facts.daemons.iter())
+        .filter_map(|it| Some((&it.hostname, clock(it)?)))
+        .collect();
+    let mut all: Vec<_> = by_host.into_values().collect();
+    all.extend(all.len().is_multiple_of(2).then_some((0.0, 0.0)));
+    all.sort_by(|a, b| a.0.total_cmp(&b.0));
+    let (earliest, latest) = all.get(all.len() / 2).copied().unwrap_or_default();
     // Slow responses widen the ranges, and must not look like a wrong clock.
     let skew = |(least, most): (f64, f64)| match (least - latest, earliest - most) {
         (ahead, _) if ahead > MAX_CLOCK_SKEW_SECS => Some(format!("{} ahead", ago(ahead))),
@@ -377,7 +374,7 @@ fn clocks(facts: &Facts) -> Vec<Finding> {
     wrong.extend(skew((0.0, 0.0)).map(|it| format!("this machine ({it})")));
     check.report(
         Level::Warn,
-        "Different from the leading master's",
+        "Different from most others",
         &wrong,
         "Run chrony or systemd-timesyncd everywhere. Schedules, certificates and logs depend on it.",
     );
@@ -430,7 +427,11 @@ fn election(facts: &Facts) -> Vec<Finding> {
     );
     let Some(ensemble) = &facts.ensemble else {
         let mut all = facts.daemons.iter().filter_map(metrics);
-        if all.any(|it| it.zookeeper_connected.is_some()) {
+        if facts.is_leader_distrusted {
+            let text =
+                "Its servers were not checked, because the leading master's machine has an outage";
+            check.add(Level::Warn, text, SEE_OUTAGES);
+        } else if all.any(|it| it.zookeeper_connected.is_some()) {
             let text = "Its servers were not asked, because the master doesn't show its flags";
             check.add(Level::Warn, text, "Give their URL as --master=zk://….");
         }
@@ -448,7 +449,7 @@ fn election(facts: &Facts) -> Vec<Finding> {
         },
         "Not serving",
         &faulty,
-        "Start these servers, and read their logs. No master can lead without a majority of them.",
+        "No master can lead without most of them. See the check `outages`, or else these servers' logs.",
     );
     let masters = ensemble.masters.as_ref().map(Vec::len);
     match masters {
@@ -460,7 +461,7 @@ fn election(facts: &Facts) -> Vec<Finding> {
         Some(1) => check.add(
             Level::Warn,
             "No master can take over from the only one",
-            "Start another mesos-master with the same --zk.",
+            "Bring the other masters back, or start another mesos-master with the same --zk.",
         ),
         None if faulty.len() < servers => check.add(
             Level::Warn,
@@ -485,7 +486,11 @@ fn election(facts: &Facts) -> Vec<Finding> {
 
 fn certificates(facts: &Facts) -> Vec<Finding> {
     let mut check = Check::new("certificates");
-    let days = |daemon: &Daemon| metrics(daemon)?.certificate_days;
+    // A daemon counts by its own clock, which may be wrong.
+    let days = |daemon: &Daemon| {
+        let (ahead, _) = daemon.answer.as_ref().ok()?.clock.unwrap_or_default();
+        Some(metrics(daemon)?.certificate_days? + (ahead / DAY_SECS).round())
+    };
     for (level, range) in [
         (Level::Fail, f64::MIN..CERTIFICATE_FAIL_DAYS),
         (Level::Warn, CERTIFICATE_FAIL_DAYS..CERTIFICATE_WARN_DAYS),
@@ -493,10 +498,11 @@ fn certificates(facts: &Facts) -> Vec<Finding> {
         let ending = daemons_with(facts, |it| {
             match days(it).filter(|it| range.contains(it))? {
                 ..=0.0 => Some("expired".to_owned()),
-                days => Some(format!("{} left", ago(days * 86_400.0))),
+                days => Some(format!("{} left", ago(days * DAY_SECS))),
             }
         });
-        let advice = "Replace the certificate's files. The daemon reads them without a restart.";
+        let advice = "On a cluster from `mesos init`, `journalctl -u mesos-membership` there says why it is not renewed. On \
+            any other, replace the certificate's files, which needs no restart.";
         check.report(level, "Near their end", &ending, advice);
     }
     check.or_ok(
@@ -604,7 +610,8 @@ fn frameworks(facts: &Facts) -> Vec<Finding> {
         "Disconnected",
         &facts.disconnected,
         &format!(
-            "Start its scheduler before its failover timeout ends, or end it and its tasks with `mesos teardown {}`.",
+            "Start its scheduler before its failover timeout ends: for a batch, `mesos run` with the same --state. Only \
+             if nobody needs it, `mesos teardown {}` removes it, which kills its tasks.",
             quote(facts.disconnected.first().map_or("", String::as_str))
         ),
     );

@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime};
 use client::cluster::{Cluster, ClusterError};
 use client::detector::Standing;
 use client::http_client::Client;
+use extensions::hosted;
 use futures_util::future::join_all;
 use master_core::views::MissingAgent;
 use messages::v1::master::call::Type;
@@ -16,6 +17,7 @@ use scheduler_core::Timestamp;
 use tokio::time::sleep;
 use webui::is_scheduler;
 
+use super::outages::Outage;
 use super::probe::{self, Answer};
 use super::schedulers::{TrustedSchedulers, advertised};
 use super::zookeeper::{self, Candidate, Ensemble};
@@ -45,6 +47,8 @@ pub(super) struct Facts {
     pub(super) out_of_service: Vec<String>,
     /// `None` if the cluster has no ZooKeeper, or if the user can't see its URL.
     pub(super) ensemble: Option<Ensemble>,
+    /// Whether the leading master is cut off or has a wrong clock, so that its view of ZooKeeper is left out.
+    pub(super) is_leader_distrusted: bool,
     /// Number of connected frameworks.
     pub(super) frameworks: usize,
     /// Names of the disconnected frameworks, without the schedulers of services.
@@ -81,6 +85,16 @@ pub(super) struct Daemon {
 }
 
 impl Facts {
+    /// Drops the leading master's view of ZooKeeper if its own machine has an outage. It would blame the healthy servers.
+    pub(super) fn distrust(&mut self, outages: &[Outage]) {
+        let leader = self.daemons.iter().find(|it| it.kind == Kind::Leader);
+        let host = leader.and_then(|it| Some(it.address.rsplit_once(':')?.0));
+        self.is_leader_distrusted = outages
+            .iter()
+            .any(|it| it.is_of_machine() && Some(it.suspect.host()) == host);
+        self.ensemble.take_if(|_| self.is_leader_distrusted);
+    }
+
     pub(super) async fn gather(cluster: &Cluster, locator: &str) -> Result<Self, ClusterError> {
         let leader = cluster.call(call(Type::GetMaster)).await?.get_master;
         let leader = leader.and_then(|it| it.master_info);
@@ -133,7 +147,9 @@ impl Facts {
                 .iter()
                 .filter(|it| !it.connected)
                 .map(|it| &it.framework_info);
-            let wanted = infos.filter(|it| is_scheduler(it) == wants_schedulers);
+            // The frameworks of detached batches return with their scheduler.
+            let own = infos.filter(|it| !hosted::is_hosted(it.labels.as_ref()));
+            let wanted = own.filter(|it| is_scheduler(it) == wants_schedulers);
             Vec::from_iter(wanted.map(|it| it.name.clone()))
         };
         Ok(Self {
@@ -145,6 +161,7 @@ impl Facts {
             daemons,
             agents: connected.len(),
             ensemble,
+            is_leader_distrusted: false,
             frameworks: frameworks.iter().filter(|it| it.connected).count(),
             disconnected: disconnected(false),
             absent_schedulers: disconnected(true),

@@ -1,15 +1,16 @@
-//! Names the machines that don't follow the roster. Removed logins go on working there.
+//! The checks of what the servers of a cluster from `mesos init` report: their majority, the roster, and backups.
 
-use std::error::Error;
-
+use client::gateway;
+use setup::api::CallError;
 use setup::protocol::{ListedMachine, Listing, MachineState};
 
-use super::{Finding, Level};
+use super::outages::Outage;
+use super::{Finding, Level, SEE_OUTAGES};
 use crate::output::some_of;
-use crate::roster::label;
+use crate::roster::{Views, label};
 
-/// Returns the findings about the machines' `mesos-membership`.
-pub(super) fn check(listing: &Listing) -> Vec<Finding> {
+/// Names the machines that don't follow the roster, where removed logins go on working.
+pub(super) fn check(listing: &Listing, outages: &[Outage]) -> Vec<Finding> {
     let finding = |level, text, advice: &str| Finding {
         check: "membership",
         level,
@@ -26,11 +27,24 @@ pub(super) fn check(listing: &Listing) -> Vec<Finding> {
     });
     let mut findings = Vec::new();
     if !silent.is_empty() {
+        let has_outage = |machine: &ListedMachine| {
+            outages
+                .iter()
+                .any(|it| it.suspect.host() == machine.address.to_string())
+        };
+        let mut unheard = listing
+            .machines
+            .iter()
+            .filter(|it| matches!(it.state, MachineState::Silent(_)));
         findings.push(finding(
             Level::Warn,
             format!("No server hears mesos-membership of {}. Removed logins still work there, and its certificate will expire.", some_of(&silent)),
-            "Run `systemctl restart mesos-membership` there, and check its way to the servers' port 5055. \
-             If an agent is gone for good, run `mesos machines remove ADDRESS`.",
+            if unheard.all(has_outage) {
+                SEE_OUTAGES
+            } else {
+                "Run `systemctl restart mesos-membership` there, and check its way to the servers' port 5055. Only if an \
+                 agent is lost for good, `mesos machines remove ADDRESS` locks it out, with its volumes."
+            },
         ));
     }
     if !behind.is_empty() {
@@ -54,20 +68,52 @@ pub(super) fn check(listing: &Listing) -> Vec<Finding> {
     findings
 }
 
-/// Returns the finding that no server can tell about the machines.
-pub(super) fn without_servers(error: &dyn Error) -> Finding {
-    let reason: Vec<_> = error
-        .to_string()
-        .split_whitespace()
-        .map(str::to_owned)
-        .collect();
-    Finding {
+/// Names the servers whose daily backup has failed.
+pub(super) fn backups(listing: &Listing) -> Option<Finding> {
+    let failed = listing.machines.iter().filter(|it| it.has_failed_backup);
+    let failed: Vec<_> = failed.map(label).collect();
+    (!failed.is_empty()).then(|| Finding {
+        check: "backups",
+        level: Level::Warn,
+        text: format!("The latest daily backup has failed on {}", some_of(&failed)),
+        advice: "`journalctl -u mesos-backup` there says why. Remove the cause, and run `systemctl start mesos-backup`.".to_owned(),
+    })
+}
+
+/// Returns a finding if no server that answers is among a majority.
+pub(super) fn without_majority(views: &Views) -> Option<Finding> {
+    let mut answers = views
+        .0
+        .iter()
+        .map(|(_, view)| view.as_ref().map_err(|it| it.downcast_ref()));
+    // A server that refuses the login tells nothing.
+    let lacks_majority = answers.all(|view| match view {
+        Ok(listing) => listing.is_from_minority,
+        Err(error) => matches!(
+            error,
+            Some(CallError::Unreachable(_) | CallError::Refused { status: 500.., .. })
+        ),
+    });
+    let (text, advice) = match (gateway::selected(), views.best()) {
+        _ if views.0.is_empty() || !lacks_majority => return None,
+        (Some(gateway), _) => (
+            format!("The gateway {} doesn't answer, or doesn't reach most servers", gateway.authority()),
+            "Change to another server with `mesos login --via=ADDRESS`, or run `mesos doctor` on one.",
+        ),
+        (None, None) => (
+            "No server answers, so no machine can join or renew its certificate, and no login can change".to_owned(),
+            SEE_OUTAGES,
+        ),
+        (None, Some(_)) => (
+            "No server that answers reaches most others, so no login can change".to_owned(),
+            "Bring the other servers back. Only if most are lost for good, go on with one survivor, as \
+             docs/operate/backup.md says. That loses the changes which it has not received.",
+        ),
+    };
+    Some(Finding {
         check: "membership",
         level: Level::Fail,
-        text: format!(
-            "No machine can join or renew its certificate, and no login can change. {}",
-            reason.join(" ")
-        ),
-        advice: "See `systemctl status mesos-membership` on the servers.".to_owned(),
-    }
+        text,
+        advice: advice.to_owned(),
+    })
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use client::http_client::{Client, Endpoint};
 use http::header::DATE;
-use http::{Method, StatusCode};
+use http::{HeaderMap, Method, StatusCode};
 use scheduler_core::proxy::ProxyRelease;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -102,14 +102,17 @@ pub(super) async fn ask(client: Client, address: &str) -> Result<Answer, String>
         ),
         status => return Err(format!("{address} answers {status}")),
     };
-    let date = response.headers().get(DATE);
-    let date = date.and_then(|it| parse_date(it.to_str().ok()?));
-    let clock = date.map(|date| (date - received, date + DATE_LAG_SECS - sent));
     Ok(Answer {
-        clock,
+        clock: clock(response.headers(), sent, received),
         metrics,
         ..Answer::default()
     })
+}
+
+/// Returns the value of [`Answer::clock`] for a response.
+pub(super) fn clock(headers: &HeaderMap, sent: f64, received: f64) -> Option<(f64, f64)> {
+    let date = parse_date(headers.get(DATE)?.to_str().ok()?)?;
+    Some((date - received, date + DATE_LAG_SECS - sent))
 }
 
 /// Returns the schedulers that stand for election with the one at `host:port`, the leader first.

@@ -118,6 +118,10 @@ impl Reports {
         self.machines.get(&address)?.report.name.clone()
     }
 
+    pub(super) fn has_failed_backup(&self, address: Ipv4Addr) -> bool {
+        (self.machines.get(&address)).is_some_and(|it| it.report.has_failed_backup)
+    }
+
     /// Returns how far a machine has applied the roster with this revision.
     pub(super) fn state(&self, address: Ipv4Addr, revision: u64) -> MachineState {
         let Some(heard) = self.machines.get(&address) else {

@@ -101,6 +101,7 @@ impl Settings {
             .to_vec(),
             ..FrameworkInfo::default()
         };
+        hosted::mark_hosted(&mut info.labels);
         if pool.is_confined {
             info.user = team.map_or_else(|| teams::DEFAULT_USER.to_owned(), teams::user);
             hosted::ask_for_confinement(&mut info.labels);

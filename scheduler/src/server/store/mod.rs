@@ -64,7 +64,7 @@ pub enum StoreError {
     /// A secret can't be encrypted or decrypted.
     #[error(
         "'{0}' needs the --secrets_key with which it was stored. To change the key, give that one as --previous_secrets_key. \
-         If it is lost, export the state and run `mesos state restore --drop_lost_secrets`"
+         If it is lost, export the state and run `mesos state restore --drop-lost-secrets`"
     )]
     Key(String),
 }

@@ -105,8 +105,15 @@ fn a_slow_response_is_no_wrong_clock() {
         faults(&cluster(vec![agent]))
     };
     assert_eq!(with((-4.0, 4.0)), "");
-    assert!(with((90.5, 92.0)).ends_with("master's: agent node1 (1 min 30 s ahead)"));
+    assert!(with((90.5, 92.0)).ends_with("most others: agent node1 (1 min 30 s ahead)"));
     assert!(with((-12.0, -11.0)).ends_with("agent node1 (10 s behind)"));
+}
+
+#[test]
+fn a_leader_with_a_wrong_clock_is_outvoted() {
+    let mut facts = cluster(vec![agent(json!({}))]);
+    facts.daemons[0].answer.as_mut().unwrap().clock = Some((90.5, 92.0));
+    assert!(faults(&facts).ends_with("others: master head (1 min 30 s ahead)"));
 }
 
 #[test]

@@ -32,7 +32,7 @@ impl Handler<'_> {
                 return refuse(
                     403,
                     format!(
-                        "{address} is none of the servers {}. Use a token from `mesos token agent`.",
+                        "{address} is none of the servers {}. Use a token from `mesos tokens add agent`.",
                         list(servers)
                     ),
                 );
@@ -40,7 +40,7 @@ impl Handler<'_> {
             (TokenKind::Agent, true) => {
                 return refuse(
                     403,
-                    format!("{address} is a server. Use a token from `mesos token server`."),
+                    format!("{address} is a server. Use a token from `mesos tokens add server`."),
                 );
             }
             // Otherwise a token would give the certificate of any other agent.
@@ -65,7 +65,7 @@ impl Handler<'_> {
             return refuse(
                 403,
                 format!(
-                    "The token is used up, since a server has joined after it was made. To replace {address}, run `mesos token server` on another server."
+                    "The token is used up, since a server has joined after it was made. To replace {address}, run `mesos tokens add server` on another server."
                 ),
             );
         }
@@ -79,7 +79,7 @@ impl Handler<'_> {
             return refuse(
                 403,
                 format!(
-                    "{address} was removed at {time}, and the token is older. Run `mesos token {kind}` on a server for a new one."
+                    "{address} was removed at {time}, and the token is older. Run `mesos tokens add {kind}` on a server for a new one."
                 ),
             );
         }

@@ -162,6 +162,7 @@ impl Handler<'_> {
             role,
             joined,
             name: self.reports.name(address),
+            has_failed_backup: self.reports.has_failed_backup(address),
             state: joined.map_or(MachineState::Unknown, |_| {
                 self.reports.state(address, roster.revision)
             }),
@@ -170,6 +171,7 @@ impl Handler<'_> {
         let logins = roster.logins.iter().filter(|(_, it)| it.value.is_some());
         Listing {
             machines,
+            is_from_minority: self.peers.is_in_minority(),
             teams: roster.teams(),
             people: roster.people(),
             unix_users: roster.unix_users(),

@@ -33,6 +33,7 @@ impl Fixture {
             name: Some("blue".to_owned()),
             applied: Some(receipt.revision),
             error: error.map(str::to_owned),
+            ..Report::default()
         };
         let (machine, receipt) = (machine.clone(), receipt.clone());
         self.call(

@@ -152,7 +152,7 @@ fn a_hoarding_framework_and_an_unreachable_agent_are_reported() {
     start(cluster.address, "logs --follow web").wait_for_line("Waiting to go on");
     assert_prints(&cluster, "drain node1", 1, &[&reason]);
     let found = ["FAIL agents Unreachable: node1 (health check timed out)"];
-    assert_prints(&cluster, "doctor", 1, &found);
+    assert_prints(&cluster, "doctor", 1, &[found[0], "FAIL outages Frozen"]);
 
     cluster.agents[0].0.signal(Signal::CONT);
     cluster.wait_for_metric("master/slaves_active", |count| count == 1.0);
@@ -166,7 +166,12 @@ fn a_missing_agent_is_removed_after_a_confirmation() {
     cluster.add_agent(&NODE1);
     cluster.agents[0].0.kill();
     cluster.wait_for_metric("master/slaves_unreachable", |count| count == 1.0);
-    assert_prints(&cluster, "doctor", 1, &["drain --gone node1"]);
+    assert_prints(
+        &cluster,
+        "doctor",
+        1,
+        &["FAIL outages Stopped", "systemctl start mesos-agent"],
+    );
     assert_prints(
         &cluster,
         "drain --gone node1",

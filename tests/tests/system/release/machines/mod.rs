@@ -13,6 +13,7 @@ mod month;
 mod older_upgrade;
 mod one_machine;
 mod one_server;
+mod outages;
 mod ports_and_limits;
 mod private_networks;
 mod restores;

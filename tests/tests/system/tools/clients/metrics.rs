@@ -154,8 +154,9 @@ fn daemons_serve_all_that_alerts_dashboard_and_docs_use() {
     ] {
         let text = read(file);
         let mut used: BTreeSet<_> = name.find_iter(&text).map(|it| it.as_str()).collect();
-        // Only a cluster from `mesos init` has this daemon, so `closed/three_servers.rs` checks its metric.
+        // Only a cluster from `mesos init` has this daemon, so `three_servers.rs` and `outages.rs` check its metrics.
         used.remove("mesos_membership_machine_lagging");
+        used.remove("mesos_membership_backup_failed");
         assert!(!used.is_empty(), "{file}");
         assert_eq!(&used - &served, BTreeSet::new(), "{file}");
     }

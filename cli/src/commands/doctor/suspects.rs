@@ -1,0 +1,177 @@
+//! Selects the daemons whose outage needs a cause.
+
+use client::{gateway, settings};
+use master_core::views::{Absence, MissingAgent};
+use membership::services::Service;
+use membership::zookeeper;
+use setup::api::CallError;
+use setup::protocol::{self, MachineState};
+
+use super::Level;
+use super::facts::{Daemon, Facts, Kind};
+use crate::agent_name::{label_of_missing, name_of};
+use crate::commands::now;
+use crate::roster::Views;
+
+/// Number of seconds after which the roster has noticed a dead machine, also in a large cluster.
+const ROSTER_LAG_SECS: f64 = 120.0;
+
+/// A daemon that doesn't respond, or that the cluster has lost.
+#[derive(Debug, Clone)]
+pub(super) struct Suspect {
+    pub(super) service: Service,
+    /// A name such as `agent node1`.
+    pub(super) name: String,
+    /// Its `host:port`.
+    pub(super) address: String,
+    pub(super) symptom: Symptom,
+    pub(super) level: Level,
+    /// Whether the servers are known to have heard its machine since the outage began.
+    pub(super) is_machine_heard: bool,
+}
+
+/// The reason why a daemon is a suspect.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Symptom {
+    /// A request from here has failed with this error.
+    NoResponse(String),
+    /// The same, for an agent that is connected to the master.
+    NoResponseOnlyHere(String),
+    /// The master has lost the agent that commands know by this name.
+    LostAgent(String),
+    /// The other servers don't reach it.
+    LostServer,
+    /// The leading master finds that this ZooKeeper doesn't serve, while most do.
+    NotServing,
+    /// No master leads, so all daemons of the servers are checked.
+    NoLeader,
+}
+
+impl Suspect {
+    fn new(service: Service, address: String, symptom: Symptom, level: Level) -> Self {
+        let (host, _) = address.rsplit_once(':').unwrap_or_default();
+        Self {
+            service,
+            name: format!("{} on {host}", service.name()),
+            address,
+            symptom,
+            level,
+            is_machine_heard: false,
+        }
+    }
+
+    pub(super) fn host(&self) -> &str {
+        self.address
+            .rsplit_once(':')
+            .map_or(&self.address, |it| it.0)
+    }
+}
+
+/// Returns the suspects of a cluster that has a leading master.
+pub(super) fn of(facts: &Facts, views: &Views) -> Vec<Suspect> {
+    let silent = facts.daemons.iter().filter_map(silent_daemon);
+    let lost = facts.missing.iter().filter_map(|it| lost_agent(it, views));
+    let servers = membership(views, Level::Warn);
+    servers
+        .chain(zookeepers(facts))
+        .chain(silent)
+        .chain(lost)
+        .collect()
+}
+
+/// Returns the suspects of a cluster from `mesos init` in which no master leads.
+pub(super) fn without_master(views: &Views) -> Vec<Suspect> {
+    let servers = settings::selected().map_or(&[][..], |it| &it.servers);
+    let daemons = [
+        (Service::ZooKeeper, zookeeper::CLIENT_PORT),
+        (Service::Master, settings::MASTER_PORT),
+    ];
+    let daemons = daemons
+        .into_iter()
+        .filter(|it| it.0 == Service::Master || servers.len() > 1);
+    let all = daemons.flat_map(|(service, port)| {
+        let addresses = servers.iter().map(move |it| format!("{it}:{port}"));
+        addresses.map(move |it| Suspect::new(service, it, Symptom::NoLeader, Level::Fail))
+    });
+    membership(views, Level::Fail).chain(all).collect()
+}
+
+fn silent_daemon(daemon: &Daemon) -> Option<Suspect> {
+    let error = daemon.answer.as_ref().err()?.clone();
+    let (service, symptom) = match daemon.kind {
+        Kind::Agent => (Service::Agent, Symptom::NoResponseOnlyHere(error)),
+        Kind::Scheduler => (Service::Scheduler, Symptom::NoResponse(error)),
+        Kind::Leader | Kind::Standby => (Service::Master, Symptom::NoResponse(error)),
+    };
+    Some(Suspect {
+        name: daemon.name(),
+        ..Suspect::new(service, daemon.address.clone(), symptom, Level::Fail)
+    })
+}
+
+fn lost_agent(agent: &MissingAgent, views: &Views) -> Option<Suspect> {
+    let (address, symptom) = (
+        agent.address?,
+        Symptom::LostAgent(name_of(agent).to_owned()),
+    );
+    // The other states are normal during a restart.
+    let level = if agent.state == Absence::Unreachable {
+        Level::Fail
+    } else {
+        Level::Warn
+    };
+    let mut machines = views.best().into_iter().flat_map(|it| &it.machines);
+    let is_reporting =
+        machines.any(|it| it.address == address.ip() && it.state == MachineState::Current);
+    Some(Suspect {
+        name: format!("agent {}", label_of_missing(agent)),
+        is_machine_heard: is_reporting
+            && agent.since.is_some_and(|it| now() - it > ROSTER_LAG_SECS),
+        ..Suspect::new(Service::Agent, address.to_string(), symptom, level)
+    })
+}
+
+/// Iterates over the servers that don't answer, and over those that are cut off although most servers run.
+fn membership(views: &Views, level: Level) -> impl Iterator<Item = Suspect> {
+    let do_most_run = views.0.iter().filter(|it| it.1.is_ok()).count() * 2 > views.0.len();
+    // The address of a gateway's server is not known.
+    let views = views.0.iter().filter(|_| gateway::selected().is_none());
+    views.filter_map(move |(server, view)| {
+        let symptom = match view.as_ref().map_err(|it| it.downcast_ref()) {
+            Ok(listing) if listing.is_from_minority && do_most_run => Symptom::LostServer,
+            Err(Some(CallError::Unreachable(reason))) => {
+                Symptom::NoResponse(reason.trim().to_owned())
+            }
+            Err(Some(CallError::Refused {
+                status: 500..,
+                text,
+            })) => Symptom::NoResponse(text.clone()),
+            _ => return None,
+        };
+        Some(Suspect::new(
+            Service::Membership,
+            format!("{server}:{}", protocol::PORT),
+            symptom,
+            level,
+        ))
+    })
+}
+
+/// Iterates over the ZooKeepers of a cluster from `mesos init` that don't serve, if most do.
+fn zookeepers(facts: &Facts) -> impl Iterator<Item = Suspect> {
+    let ensemble = facts.ensemble.iter().filter(|it| {
+        let serving = it.servers.iter().filter(|(_, fault)| fault.is_none());
+        settings::selected().is_some() && serving.count() * 2 > it.servers.len()
+    });
+    let faulty = ensemble
+        .flat_map(|it| &it.servers)
+        .filter(|(_, fault)| fault.is_some());
+    faulty.map(|(address, _)| {
+        Suspect::new(
+            Service::ZooKeeper,
+            address.clone(),
+            Symptom::NotServing,
+            Level::Warn,
+        )
+    })
+}
