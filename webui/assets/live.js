@@ -20,7 +20,9 @@
     const scrolled = all("table, .rows, .command").map((it) => [it.scrollLeft, it.scrollTop]);
     const focused = all("a, button").indexOf(document.activeElement);
     const label = document.activeElement?.textContent;
+    const opened = all("details").map((it) => it.open);
     page.replaceChildren(...content.childNodes);
+    all("details").forEach((it, index) => it.toggleAttribute("open", opened[index] ?? false));
     all("table, .rows, .command").forEach((it, index) => it.scrollTo(...(scrolled[index] ?? [0, 0])));
     const again = all("a, button")[focused];
     if (again?.textContent === label) again?.focus({ preventScroll: true });

@@ -25,7 +25,7 @@ pub use init::Init;
 pub use join::Join;
 pub use leave::Leave;
 pub use login::{Login, parse_gateway};
-pub use relay::Relay;
+pub use relay::{Relay, serve_pages};
 
 use crate::Result;
 use crate::token::Token;

@@ -134,7 +134,14 @@ impl Site {
             return responder.answer(redirect);
         }
         let summaries = match kind.is_empty() && request.query("q").is_none_or(str::is_empty) {
-            true => summaries::all(&super::visible(&self.published, &request), &self.node).await,
+            true => {
+                summaries::all(
+                    &super::visible(&self.published, &request),
+                    &self.node,
+                    &request,
+                )
+                .await
+            }
             false => Vec::new(),
         };
         let reports = self.usage.reports(REPORTS_TIMEOUT).await;

@@ -169,6 +169,14 @@ impl Tls {
         }
     }
 
+    /// Returns a copy for servers that get secrets: it accepts only those of this organizational unit. Returns `None`
+    /// if the settings can't ensure that, or a file can't be used.
+    pub fn restricted_to(&self, unit: &str) -> Option<Self> {
+        let is_strict = self.verifies_servers() && !self.allows_plain();
+        let copy = Self::with(is_strict.then(|| self.settings.clone())?);
+        Some(copy.ok()?.only_units(&[unit]))
+    }
+
     /// Accepts only servers of this organizational unit, but under any name, as at the end of a tunnel.
     #[must_use]
     pub fn unit_under_any_name(self, unit: &str) -> Self {

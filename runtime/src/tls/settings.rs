@@ -61,7 +61,7 @@ pub(super) enum NameCheck {
 }
 
 /// The values of the variables.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Settings {
     /// Also allow plain connections.
     pub(super) downgrade: bool,

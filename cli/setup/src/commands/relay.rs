@@ -1,8 +1,9 @@
-//! `mesos relay`.
+//! `mesos relay`, and the port of `mesos ui`.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
 use clap::Args;
+use client::gateway::DAEMON_PREFIX;
 use client::login::Login;
 use client::settings::{MASTER_PORT, Settings};
 use nix::unistd::Uid;
@@ -52,6 +53,15 @@ impl Relay {
     }
 }
 
+/// Opens a port on loopback that leads to the pages of the selected cluster, under the user's login.
+///
+/// # Errors
+///
+/// If the port is taken.
+pub async fn serve_pages(port: u16) -> Result<Node> {
+    listen(port, "--port", "").await
+}
+
 /// Opens a port that leads to a path of the cluster's gateways.
 async fn listen(port: u16, flag: &str, path: &'static str) -> Result<Node> {
     let cluster = selected()?;
@@ -94,13 +104,14 @@ async fn listen(port: u16, flag: &str, path: &'static str) -> Result<Node> {
         is_own.then_some(None).ok_or_else(|| {
             Response::text(
                 403,
-                "This relay is another user's. Start your own: `mesos relay`.\n",
+                "This port is another user's. Start your own `mesos ui` or `mesos relay`.\n",
             )
         })
     });
     node.divert(
         "/relay",
-        |_| true,
+        // A file of a task, served by its agent, must not run as a script with the user's login.
+        |path| !path.starts_with(DAEMON_PREFIX),
         Published::later(Help::new("Leads to the cluster.", ""), serve),
     );
     Ok(node)

@@ -1,15 +1,22 @@
-//! Asks frameworks for the summaries that they offer. Any framework can name an address, so none gets a client's login.
+//! Asks frameworks for the summaries that they offer.
+//!
+//! Any framework can name an address. So a client's login goes only to a scheduler that shows the certificate of one of
+//! the cluster's servers, which have all logins anyway.
 
 use std::time::Duration;
 
 use bytes::Bytes;
 use client::http_client::{Client, Endpoint};
-use http::Method;
+use daemon::CertificateRole;
+use http::HeaderValue;
+use http::header::AUTHORIZATION;
 use master_core::Snapshot;
 use master_core::frameworks::Framework;
 use runtime::Node;
+use runtime::http::Request;
+use runtime::tls::Tls;
 use tokio::task::spawn_local;
-use webui::{SUMMARY_LABEL, Summary, SummaryView};
+use webui::{SUMMARY_LABEL, Summary, SummaryView, is_scheduler};
 
 use super::lists::{framework_row, label};
 
@@ -20,12 +27,20 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum size of a summary.
 const MAX_SUMMARY_BYTES: usize = 256 << 10;
 
-pub(super) async fn all(snapshot: &Snapshot, node: &Node) -> Vec<SummaryView> {
+pub(super) async fn all(snapshot: &Snapshot, node: &Node, request: &Request) -> Vec<SummaryView> {
+    let login = request
+        .header("authorization")
+        .and_then(|it| HeaderValue::from_str(it).ok());
     let frameworks = snapshot.frameworks.registered().values();
     let offered = frameworks.filter(|it| it.is_connected()).filter_map(|it| {
         let (endpoint, row) = (endpoint(it)?, framework_row(snapshot, it));
         let url = row.link()?.trim_end_matches('/').to_owned();
-        Some((row.name, url, spawn_local(fetch(node.clone(), endpoint))))
+        let login = login.clone().filter(|_| is_scheduler(it.info()));
+        Some((
+            row.name,
+            url,
+            spawn_local(ask(node.clone(), endpoint, login)),
+        ))
     });
     let mut views = Vec::new();
     for (framework, url, summary) in Vec::from_iter(offered.take(MAX_FRAMEWORKS)) {
@@ -45,12 +60,25 @@ fn endpoint(framework: &Framework) -> Option<Endpoint> {
     Endpoint::at(address.trim_end_matches('/'), format!("/{path}")).ok()
 }
 
-async fn fetch(node: Node, endpoint: Endpoint) -> Option<Summary> {
+/// Asks with the login if that is safe, and otherwise without.
+async fn ask(node: Node, endpoint: Endpoint, login: Option<HeaderValue>) -> Option<Summary> {
+    if login.is_some()
+        && let Ok(Some(tls)) = Tls::of_process()
+        && let Some(tls) = tls.restricted_to(CertificateRole::Server.name())
+        && let Some(summary) = fetch(Node::offline_with(tls), &endpoint, login).await
+    {
+        return Some(summary);
+    }
+    fetch(node, &endpoint, None).await
+}
+
+async fn fetch(node: Node, endpoint: &Endpoint, login: Option<HeaderValue>) -> Option<Summary> {
+    let mut request = http::Request::new(Bytes::new());
+    request
+        .headers_mut()
+        .extend(login.map(|it| (AUTHORIZATION, it)));
     let client = Client::new(node, None).with_timeout(TIMEOUT);
     let client = client.with_max_response_bytes(MAX_SUMMARY_BYTES);
-    let response = client
-        .request(Method::GET, &endpoint, Bytes::new())
-        .await
-        .ok()?;
+    let response = client.send(endpoint, request).await.ok()?;
     serde_json::from_slice(response.status().is_success().then_some(response.body())?).ok()
 }
