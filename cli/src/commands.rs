@@ -22,6 +22,8 @@ mod operator;
 mod own_team;
 mod quota;
 mod reactivate;
+#[cfg(test)]
+mod reference;
 mod registry;
 mod reserve;
 mod roles;
@@ -30,6 +32,7 @@ mod stop;
 mod teams;
 mod tokens;
 mod top;
+mod ui;
 mod usage;
 mod volumes;
 mod wait;
@@ -52,7 +55,7 @@ use client::cluster::Cluster;
 use client::login::Login;
 use client::settings::Settings;
 
-use crate::output::{hints, note, print, print_text};
+use crate::output::{Format, hints, note, print, print_text};
 use crate::suggest::{did_you_mean, instead_of};
 use help::PROGRAMS;
 
@@ -88,6 +91,8 @@ enum Command {
     Top(top::Top),
     /// Checks the cluster, and says what to do about its faults.
     Doctor(doctor::Doctor),
+    /// Opens the web UI under your login.
+    Ui(ui::Ui),
     /// Lists masters, the leading one first.
     Masters(lists::Json),
     /// Lists agents, also those that are missing.
@@ -95,7 +100,7 @@ enum Command {
     /// Lists frameworks.
     Frameworks(lists::Frameworks),
     /// Shows who can use the master and the agents.
-    Access,
+    Access(Format),
     /// Runs a command or a shell in the container of a running task.
     Exec(exec::Exec),
     /// Follows the new output of a running task.
@@ -122,9 +127,13 @@ enum Command {
     Roles(roles::Roles),
     /// Lists, sets or removes the guarantees and limits of roles.
     Quota(quota::Quota),
-    /// Lists reservations, or reserves an agent's resources for a role.
+    /// Lists reservations, reserves an agent's resources for a role, or releases them.
+    Reservations(reserve::Reservations),
+    /// The former name of `reservations add`.
+    #[command(hide = true)]
     Reserve(reserve::Reserve),
-    /// Releases reserved resources.
+    /// The former name of `reservations remove`.
+    #[command(hide = true)]
     Unreserve(reserve::Unreserve),
     /// Lists, creates, resizes, copies, moves or destroys persistent volumes.
     Volumes(volumes::Volumes),
@@ -149,9 +158,10 @@ enum Command {
     Leave(setup::commands::Leave),
     /// Lets your commands use a cluster, or lists those that they can use.
     Login(setup::commands::Login),
-    /// Makes a token for `join` or `login`.
+    /// The former name of `tokens add`.
+    #[command(hide = true)]
     Token(tokens::Token),
-    /// Lists the valid tokens, or revokes one.
+    /// Lists, makes or revokes the tokens for `join` and `login`.
     Tokens(tokens::Tokens),
     /// Lists the machines that have joined, or removes one.
     Machines(members::Machines),
@@ -245,6 +255,12 @@ fn execute(master: Option<String>, command: Command) -> Result<ExitCode, Box<dyn
             let status = runtime::run(async { command.run(&connect(&master)?).await });
             return status.map(ExitCode::from);
         }
+        Command::Doctor(command) => {
+            command.check_own_machine()?;
+            let master = select(master)?;
+            runtime::run(async { command.run(&connect(&master)?, &master).await })
+        }
+        Command::Ui(command) => runtime::run(command.run(master)),
         command => runtime::run(run(&select(master)?, command)),
     }
     .map(|()| ExitCode::SUCCESS)
@@ -304,9 +320,8 @@ async fn run(master: &str, mut command: Command) -> Result<(), Box<dyn Error>> {
         Command::Masters(format) => lists::masters(master, &format).await,
         Command::Agents(command) => command.run(&cluster).await,
         Command::Top(command) => command.run(&cluster).await,
-        Command::Doctor(command) => command.run(&cluster, master).await,
         Command::Frameworks(command) => command.run(&cluster).await,
-        Command::Access => access::access(&cluster).await,
+        Command::Access(format) => access::access(&cluster, format).await,
         Command::Attach(command) => command.run(&cluster).await,
         Command::Logs(command) => command.run(&cluster).await,
         Command::Inspect(command) => command.run(&cluster).await,
@@ -317,6 +332,7 @@ async fn run(master: &str, mut command: Command) -> Result<(), Box<dyn Error>> {
         Command::Teardown(command) => command.run(&cluster).await,
         Command::Roles(command) => command.run(&cluster).await,
         Command::Quota(command) => command.run(&cluster).await,
+        Command::Reservations(command) => command.run(&cluster).await,
         Command::Reserve(command) => command.run(&cluster).await,
         Command::Unreserve(command) => command.run(&cluster).await,
         Command::Volumes(command) => command.run(&cluster).await,
@@ -339,6 +355,8 @@ async fn run(master: &str, mut command: Command) -> Result<(), Box<dyn Error>> {
         Command::Completions { .. }
         | Command::Schema
         | Command::Program(_)
+        | Command::Doctor(_)
+        | Command::Ui(_)
         | Command::Exec(_)
         | Command::Wait(_)
         | Command::Backup(_)
@@ -378,6 +396,8 @@ fn run_program(arguments: &[OsString], master: Option<String>) -> Result<(), Box
     let default = Settings::load()
         .map(|it| it.default_master())
         .unwrap_or_default();
+    // `mesos run` finds the default itself, and then knows that the user has named no master.
+    let needs_variable = name != "run" || master.is_some();
     let master = master.unwrap_or_else(|| default.clone());
     // The hints of `mesos run` repeat the flag, but not the variable.
     let has_flag = (arguments.iter()).any(|it| it.as_encoded_bytes().starts_with(b"--master"));
@@ -386,7 +406,7 @@ fn run_program(arguments: &[OsString], master: Option<String>) -> Result<(), Box
         .args(is_submit.then_some("--script"))
         .args(needs_flag.then(|| format!("--master={master}")))
         .args(arguments)
-        .env("MESOS_MASTER", master)
+        .envs(needs_variable.then_some(("MESOS_MASTER", master)))
         .exec();
     let name = name.to_string_lossy();
     Err(match error.kind() {

@@ -1,6 +1,7 @@
 //! The program `mesos-run`: finds the user's team, uploads her files, and runs the batch here or in the cluster.
 
 use std::error::Error;
+use std::io::{self, IsTerminal as _};
 use std::path::{self, Component, Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -11,6 +12,7 @@ use model::{Role, teams};
 use scheduler_batch::definition::Settings;
 use scheduler_client::Scheduler;
 use scheduler_client::uploads::{self, Archive, Item};
+use serde::de::IgnoredAny;
 use tokio::time::{Instant, sleep};
 
 use crate::commands::{Commands, Setup};
@@ -68,12 +70,28 @@ pub(crate) async fn run(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
     }
 }
 
-/// Asks for the user's teams. Waits for a master as long as the framework would.
+/// Asks for the user's teams. A person at a terminal learns at once that there is no master. A script may have just
+/// started one, so it waits as long as the framework would.
 async fn own_teams(cluster: &Cluster) -> Result<Vec<String>, ClusterError> {
-    let start = Instant::now();
+    if io::stderr().is_terminal() {
+        if !cluster.is_from_init()
+            && let Err(error) = cluster.json::<IgnoredAny>("/version").await
+            && error.is_temporary()
+        {
+            return Err(error);
+        }
+        return cluster.own_teams().await;
+    }
+    let (start, mut has_warned) = (Instant::now(), false);
     loop {
         match cluster.own_teams().await {
             Err(error) if error.is_temporary() && start.elapsed() < START_TIMEOUT => {
+                if !std::mem::replace(&mut has_warned, true) {
+                    program::caution(&format!(
+                        "trying again for {} s: {error}",
+                        START_TIMEOUT.as_secs()
+                    ));
+                }
                 sleep(RETRY_DELAY).await
             }
             result => return result,

@@ -66,7 +66,7 @@ impl Destinations {
         let folder = output.map(|it| Folder::open(it, patterns)).transpose()?;
         let keeps_order = flags.is_given("keep_order") && flags.get("keep_order")?;
         if keeps_order && folder.is_none() {
-            return Err("--keep_order needs --output".into());
+            return Err("--keep-order needs --output".into());
         }
         Ok(Self {
             folder,

@@ -54,6 +54,15 @@ impl Setup {
     }
 }
 
+/// Returns the help of `mesos run` or `mesos submit`, and `None` for any other name.
+pub fn help_of(command: &str) -> Option<String> {
+    match command {
+        "run" => Some(help::text(&Commands::PROGRAM)),
+        "submit" => Some(help::of_submit(&Commands::PROGRAM)),
+        _ => None,
+    }
+}
+
 impl Plan for Commands {
     const PROGRAM: Program = Program {
         arguments: "[SHELL_COMMAND | -- PROGRAM [ARGUMENT...]]",
@@ -64,12 +73,7 @@ impl Plan for Commands {
 
     fn help() -> Option<String> {
         let is_submit = std::env::args_os().any(|it| it == "--script");
-        let text = if is_submit {
-            help::of_submit
-        } else {
-            help::text
-        };
-        Some(text(&Self::PROGRAM))
+        help_of(if is_submit { "submit" } else { "run" })
     }
 
     fn resume(&mut self, tasks: &Tasks) {

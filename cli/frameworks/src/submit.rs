@@ -134,9 +134,6 @@ async fn send(
                     status: 500 | 502, ..
                 },
             ) if sends < MAX_SENDS => sends += 1,
-            Err(SchedulerError::Refused { status: 405, .. }) => {
-                return Err("The scheduler is older than release 1.14. Upgrade it, or use the `mesos` of its release".into());
-            }
             result => return Ok(result?),
         }
     }
@@ -145,10 +142,12 @@ async fn send(
 fn check_flags(flags: &Flags) -> Result<(), Box<dyn Error>> {
     for (names, advice) in REFUSED_FLAGS {
         if let Some(name) = names.split(' ').find(|it| flags.is_given(it)) {
+            let name = name.replace('_', "-");
             return Err(format!("--{name} doesn't work with --detach: {advice}").into());
         }
     }
     for name in IGNORED_FLAGS.iter().filter(|it| flags.is_given(it)) {
+        let name = name.replace('_', "-");
         caution(&format!(
             "--{name} has no effect, since the scheduler runs a detached batch"
         ));

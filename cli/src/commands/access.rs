@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::time::Duration;
 
-use crate::table::table;
 use client::agent_client::AgentClient;
 use client::cluster::Cluster;
 use messages::v1;
 use messages::v1::{agent, master};
 
-use crate::output::print_text;
+use crate::output::Format;
 
 /// Maximum time for an agent's response.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -79,7 +78,7 @@ impl Settings {
 }
 
 /// Lists the leading master and the agents, and who may use them.
-pub(crate) async fn access(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+pub(crate) async fn access(cluster: &Cluster, format: Format) -> Result<(), Box<dyn Error>> {
     let call = |kind: master::call::Type| master::Call {
         r#type: Some(kind.into()),
         get_metrics: Some(master::call::GetMetrics::default()),
@@ -132,7 +131,7 @@ pub(crate) async fn access(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
         };
         rows.push(row);
     }
-    print_text(&table(TITLES, &rows))
+    format.print_table(TITLES, &rows)
 }
 
 async fn agent_settings(

@@ -9,10 +9,11 @@ use clap::Args;
 use daemon::flags::{ZkUrl, ZkUrlError};
 use daemon::store::replace_file;
 use daemon_log::{Contents, Subject, export, restore};
+use serde_json::{Map, Value};
 use webui::format::ago;
 
 use crate::commands::now;
-use crate::output::{print, print_text};
+use crate::output::{Format, print, print_pretty, print_text};
 
 /// Time within which a server of ZooKeeper must respond.
 pub(crate) const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
@@ -26,6 +27,14 @@ pub(crate) struct Source {
     /// The daemon's --zk: zk://host1:port1,host2:port2/path, or file://PATH with that address.
     #[arg(long, value_name = "URL", value_parser = parse_url)]
     zk: Option<ZkUrl>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Show {
+    #[command(flatten)]
+    pub(super) source: Source,
+    #[command(flatten)]
+    format: Format,
 }
 
 #[derive(Debug, Args)]
@@ -46,7 +55,7 @@ pub(crate) struct Restore {
     #[arg(long, value_name = "URL", value_parser = parse_url)]
     pub(super) zk: Option<ZkUrl>,
     /// The destination for a daemon without --zk.
-    #[arg(long = "work_dir", alias = "work-dir", value_name = "FOLDER")]
+    #[arg(long, alias = "work_dir", value_name = "FOLDER")]
     #[arg(required_unless_present = "zk", conflicts_with = "zk")]
     pub(super) work_dir: Option<PathBuf>,
     /// Replaces what is there. All daemons that use it must be stopped.
@@ -105,7 +114,7 @@ impl Restore {
                 restore::to_work_dir(folder, contents, self.force)?;
                 format!("--work_dir={}", folder.display())
             }
-            (None, None) => return Err("Give --zk or --work_dir".into()),
+            (None, None) => return Err("Give --zk or --work-dir".into()),
         };
         let Subject { name, daemon, .. } = C::SUBJECT;
         print_text(&format!(
@@ -114,19 +123,35 @@ impl Restore {
     }
 }
 
-/// Prints a summary, which ends with the size and the time of the export in seconds since 1970.
-pub(super) fn show(
-    rows: &[(&str, String)],
-    bytes: usize,
-    saved: u64,
-) -> Result<(), Box<dyn Error>> {
-    let last = [
-        ("Size", format!("{} kB", bytes.div_ceil(1000))),
-        ("Saved", format!("{} ago", ago(now() - saved as f64))),
-    ];
-    let mut text = String::new();
-    for (title, value) in rows.iter().chain(&last) {
-        writeln!(text, "{title:<13}{value}")?;
+impl Show {
+    /// Prints a summary, which ends with the size and the time of the export in seconds since 1970.
+    pub(super) fn print(
+        &self,
+        rows: &[(&str, String)],
+        bytes: usize,
+        saved: u64,
+    ) -> Result<(), Box<dyn Error>> {
+        if self.format.json {
+            let rows = rows.iter().map(|(title, text)| {
+                let value = text
+                    .parse::<u64>()
+                    .map_or_else(|_| Value::from(text.as_str()), Value::from);
+                (title.to_lowercase().replace(' ', "_"), value)
+            });
+            let last = [
+                ("bytes".to_owned(), bytes.into()),
+                ("saved".to_owned(), saved.into()),
+            ];
+            return print_pretty(&rows.chain(last).collect::<Map<_, _>>());
+        }
+        let last = [
+            ("Size", format!("{} kB", bytes.div_ceil(1000))),
+            ("Saved", format!("{} ago", ago(now() - saved as f64))),
+        ];
+        let mut text = String::new();
+        for (title, value) in rows.iter().chain(&last) {
+            writeln!(text, "{title:<13}{value}")?;
+        }
+        print_text(&text)
     }
-    print_text(&text)
 }

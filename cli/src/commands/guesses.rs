@@ -9,12 +9,11 @@ use clap::Command;
 const LIST_WORDS: [&str; 2] = ["list", "ls"];
 
 /// Nouns of other programs, with our command for their list.
-const NOUNS: [(&str, &str); 8] = [
+const NOUNS: [(&str, &str); 7] = [
     ("service", "status"),
     ("services", "status"),
     ("job", "status"),
     ("jobs", "status"),
-    ("secrets", "secret"),
     ("volume", "volumes"),
     ("node", "agents"),
     ("nodes", "agents"),

@@ -35,12 +35,15 @@ pub(super) const PROGRAMS: [(&str, &str); 5] = [
 ];
 
 /// The titles of the groups, and the names of their commands.
-const GROUPS: [(&str, &str); 10] = [
+pub(super) const GROUPS: [(&str, &str); 10] = [
     (
         "Run services and jobs",
-        "deploy scale stop start restart promote rollback trigger remove secret",
+        "deploy scale stop start restart promote rollback trigger remove secrets",
     ),
-    ("See what runs", "status ps top logs addresses show history"),
+    (
+        "See what runs",
+        "status ps top logs addresses show history ui",
+    ),
     (
         "Find and fix a problem",
         "why doctor inspect exec attach kill abandon trace actors",
@@ -52,11 +55,11 @@ const GROUPS: [(&str, &str); 10] = [
     ),
     (
         "Share the cluster",
-        "teams frameworks teardown roles quota reserve unreserve volumes access",
+        "teams frameworks teardown roles quota reservations volumes access",
     ),
     (
         "Set a cluster up",
-        "init join leave login token tokens machines logins defaults",
+        "init join leave login tokens machines logins defaults",
     ),
     ("Back up and restore", "backup state registry authority"),
     ("Set up your tools", "completions schema relay"),
@@ -64,7 +67,7 @@ const GROUPS: [(&str, &str); 10] = [
 ];
 
 /// The commands that `mesos --help` describes, each in one line. It only names the others.
-const DAILY: [(&str, &str); 9] = [
+const DAILY: [(&str, &str); 10] = [
     (
         "deploy",
         "Creates or changes the services and jobs in a file",
@@ -79,6 +82,7 @@ const DAILY: [(&str, &str); 9] = [
         "run",
         "Runs one command or thousands, and prints their output",
     ),
+    ("ui", "Opens the web UI under your login"),
     (
         "doctor",
         "Checks the cluster, and says what to do about its faults",
@@ -121,13 +125,13 @@ reactivate node1
 rebalance shop/web
 registry export /var/lib/mesos --output=registry.json
 remove shop/web
-reserve node1 db disk:1024
+reservations add node1 db disk:1024
 restart shop/web
 roles weight eng 2
 rollback shop/web
 scale shop/web 3
 schema
-secret set shop/password
+secrets set shop/password
 show shop/web
 state export /var/lib/mesos/scheduler --output=state.json
 start shop
@@ -137,7 +141,7 @@ teardown spark
 top --sort=cpu
 trace
 trigger shop/report -- --month=12
-unreserve node1 db
+ui
 volumes create node1 db orders --size=1GB
 wait sim
 why shop/web";
@@ -263,6 +267,38 @@ mod tests {
                 .filter_map(|it| Some(parse(it).err()?.to_string())),
         );
         assert!(errors.is_empty(), "{}", errors.concat());
+    }
+
+    /// Returns a command with all those below it that the help shows.
+    fn with_descendants(command: &Command) -> Vec<&Command> {
+        let visible = command.get_subcommands().filter(|it| !it.is_hide_set());
+        visible
+            .flat_map(with_descendants)
+            .chain([command])
+            .collect()
+    }
+
+    #[test]
+    fn flags_have_hyphens_and_all_that_lists_or_shows_has_json() {
+        let mesos = Arguments::command();
+        for command in with_descendants(&mesos) {
+            let flags: Vec<_> = command
+                .get_arguments()
+                .filter_map(clap::Arg::get_long)
+                .collect();
+            assert!(flags.iter().all(|it| !it.contains('_')), "{command}");
+            let about = command
+                .get_about()
+                .map(ToString::to_string)
+                .unwrap_or_default();
+            let reads = ["Lists", "Shows", "Summarizes"]
+                .iter()
+                .any(|it| about.starts_with(it));
+            assert!(
+                !reads || command.is_subcommand_required_set() || flags.contains(&"json"),
+                "{command}"
+            );
+        }
     }
 
     #[test]

@@ -7,6 +7,7 @@ use clap::{Args, Subcommand};
 use client::gateway;
 use client::settings::{KnownCluster, LOGIN_VARIABLE, Settings};
 use rustix::termios::LocalModes;
+use serde_json::{Value, json};
 use setup::Secret;
 use setup::api::{credentials, operate, selected};
 use setup::commands::{AddFramework, parse_gateway};
@@ -14,7 +15,7 @@ use setup::people::{ListedPerson, Rank, hash_password};
 use setup::protocol::{FRAMEWORK_PREFIX, Listing, Password, Request};
 
 use super::teams::with_access;
-use crate::output::{note, print_hint, print_text};
+use crate::output::{Format, note, print_hint, print_pretty, print_text};
 use crate::roster::{await_applied, await_applied_as};
 use crate::table::table;
 use crate::terminal::{EndingSignals, Mode};
@@ -27,6 +28,8 @@ const MIN_PASSWORD_CHARS: usize = 12;
 pub(crate) struct Logins {
     #[command(subcommand)]
     command: Option<LoginsCommand>,
+    #[command(flatten)]
+    format: Format,
 }
 
 #[derive(Debug, Subcommand)]
@@ -148,6 +151,7 @@ pub(super) fn warn_of_namesakes(name: &str, listing: &Listing) {
 impl Logins {
     pub(crate) async fn run(self) -> Result<(), Box<dyn Error>> {
         match self.command {
+            None if self.format.json => print_pretty(&entries(&operate(Request::List).await?)),
             None => list(&operate(Request::List).await?),
             Some(LoginsCommand::Add(command)) => command.run().await,
             Some(LoginsCommand::Password) => set_password().await,
@@ -212,6 +216,19 @@ async fn set_unix_user(principal: String, user: Option<String>) -> Result<(), Bo
     };
     operate::<()>(Request::SetUnixUser { principal, user }).await?;
     print_hint(&format!("{result} {}\n", await_applied().await))
+}
+
+/// Returns the logins for `--json`.
+fn entries(listing: &Listing) -> Vec<Value> {
+    let entries = listing.logins.iter().map(|(name, changed)| {
+        let listed = listing.people.get(name);
+        json!({
+            "name": name, "changed": changed, "unix_user": listing.unix_users.get(name),
+            "rank": listed.map(|it| it.person.rank), "is_program": listed.map(|it| it.person.is_program),
+            "teams": listed.map(|it| &it.teams),
+        })
+    });
+    entries.collect()
 }
 
 fn list(listing: &Listing) -> Result<(), Box<dyn Error>> {
@@ -290,7 +307,8 @@ async fn set_password() -> Result<(), Box<dyn Error>> {
         .map(|it| format!("{it}:{}", gateway::PORT));
     let address = own_gateway().or(direct).unwrap_or_default();
     print_text(&format!(
-        "Import the output of `mesos authority show` into your browser, open https://{address}/ and log in as {principal}.\n\
+        "`mesos ui` opens the pages without a password. To use it, import the output of `mesos authority show` into your \
+         browser, open https://{address}/ and log in as {principal}.\n\
          Don't go past a warning about the certificate: an administrator may have to run `mesos authority add-name`.\n"
     ))
 }

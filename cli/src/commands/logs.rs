@@ -35,7 +35,8 @@ const MISSING_OUTPUT: &str = "The output of some instances is missing.";
 /// Prints the output of a task.
 #[derive(Debug, Clone, Args)]
 #[command(
-    after_help = "The standard error of a service, job or batch is passed on as standard error."
+    after_help = "The standard error of a service, job or batch is passed on as standard error. For a detached batch, --output and \
+    --follow fail if a command has failed or a result is missing."
 )]
 pub(crate) struct Logs {
     #[command(flatten)]

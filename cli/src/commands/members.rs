@@ -11,6 +11,7 @@ use messages::v1::AgentId;
 use messages::v1::master::Call;
 use messages::v1::master::call::{MarkAgentGone, Type};
 use model::agent_name::address_in_id;
+use serde_json::json;
 use setup::api::{operate, selected};
 use setup::defaults;
 use setup::protocol::{Listing, Request};
@@ -18,8 +19,8 @@ use setup::protocol::{Listing, Request};
 use super::operator::{call, send};
 use crate::agent_name::{id_of, missing};
 use crate::batches::hosted::uncollected_on;
-use crate::output::{note, print_hint, print_text};
-use crate::roster::{await_applied, describe};
+use crate::output::{Format, note, print_hint, print_pretty, print_text};
+use crate::roster::{Views, await_applied, describe};
 use crate::scheduler::volumes::ServiceVolumes;
 use crate::table::table;
 
@@ -28,6 +29,8 @@ use crate::table::table;
 pub(crate) struct Machines {
     #[command(subcommand)]
     command: Option<MachinesCommand>,
+    #[command(flatten)]
+    format: Format,
 }
 
 #[derive(Debug, Subcommand)]
@@ -47,7 +50,21 @@ impl Machines {
         if let Some(MachinesCommand::Remove { address, force }) = self.command {
             return remove_machine(address, force, cluster).await;
         }
-        let listing: Listing = operate(Request::List).await?;
+        let first: Listing = operate(Request::List).await?;
+        let views = if first.is_from_minority {
+            Some(Views::ask().await)
+        } else {
+            None
+        };
+        let listing = views.as_ref().and_then(Views::best).unwrap_or(&first);
+        if listing.is_from_minority {
+            note(
+                "The server that answers doesn't reach most others, so healthy machines may seem silent. See `mesos doctor`.",
+            );
+        }
+        if self.format.json {
+            return print_pretty(&listing.machines);
+        }
         let rows = listing.machines.iter().map(|it| {
             let joined = it.joined.map_or_else(|| "not yet".to_owned(), setup::date);
             let name = it.name.clone().unwrap_or_else(|| "-".to_owned());
@@ -185,6 +202,8 @@ pub(crate) struct Defaults {
     /// Gives this setting to all machines, for good. The daemons that read it restart, and tasks go on.
     #[arg(long, value_name = "NAME")]
     adopt: Option<String>,
+    #[command(flatten)]
+    format: Format,
 }
 
 impl Defaults {
@@ -194,6 +213,12 @@ impl Defaults {
             return print_hint(&format!("{}\n", await_applied().await));
         }
         let listing: Listing = operate(Request::List).await?;
+        if self.format.json {
+            let entries = defaults::ALL.map(|it| {
+                json!({"name": it.name, "effect": it.effect, "is_adopted": listing.defaults.contains(it.name)})
+            });
+            return print_pretty(&entries);
+        }
         let lines = defaults::ALL.map(|it| {
             let state = if listing.defaults.contains(it.name) {
                 "adopted"

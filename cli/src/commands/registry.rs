@@ -12,7 +12,7 @@ use crate::commands::backup;
 #[derive(Debug, Subcommand)]
 pub(crate) enum Registry {
     /// Summarizes a registry.
-    Show(backup::Source),
+    Show(backup::Show),
     /// Writes a registry as JSON.
     Export(backup::Export),
     /// Writes a registry back after it was lost, or moves that of a single master to ZooKeeper.
@@ -22,14 +22,14 @@ pub(crate) enum Registry {
 impl Registry {
     pub(crate) async fn run(self) -> Result<(), Box<dyn Error>> {
         match self {
-            Self::Show(source) => show(source.read().await?),
+            Self::Show(command) => show(&command, command.source.read().await?),
             Self::Export(export) => export.write(&export.source.read::<Export>().await?),
             Self::Restore(restore) => restore.write(restore.read::<Export>()?.for_restore()).await,
         }
     }
 }
 
-fn show(export: Export) -> Result<(), Box<dyn Error>> {
+fn show(command: &backup::Show, export: Export) -> Result<(), Box<dyn Error>> {
     let size = serde_json::to_vec(&export.registry)?.len();
     let registry = registry::Registry::from_proto(export.registry);
     let leader = registry.master();
@@ -46,5 +46,5 @@ fn show(export: Export) -> Result<(), Box<dyn Error>> {
         ("Epoch", export.epoch.to_string()),
         ("Agents", agents),
     ];
-    backup::show(&rows, size, export.saved)
+    command.print(&rows, size, export.saved)
 }

@@ -1,8 +1,8 @@
-//! `mesos reserve` and `mesos unreserve`.
+//! `mesos reservations`.
 
 use std::error::Error;
 
-use clap::Args;
+use clap::{Args, Subcommand};
 use client::cluster::Cluster;
 use messages::v1::master::Call;
 use messages::v1::master::call::{ReserveResources, Type, UnreserveResources};
@@ -11,20 +11,47 @@ use model::{Resource, Resources, Role};
 
 use super::inventory::{Inventory, describe, principal, take};
 use super::operator::{call, parse_resources};
-use crate::output::print_text;
-use crate::table::table;
+use crate::output::{Format, print_text};
+
+/// Lists or changes reservations.
+#[derive(Debug, Args)]
+pub(crate) struct Reservations {
+    #[command(subcommand)]
+    change: Option<Change>,
+    #[command(flatten)]
+    format: Format,
+}
+
+#[derive(Debug, Subcommand)]
+enum Change {
+    /// Reserves an agent's resources for a role.
+    #[command(mut_arg("host", |it| it.required(true)))]
+    Add(Reserve),
+    /// Releases reserved resources.
+    Remove(Unreserve),
+}
+
+impl Reservations {
+    pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+        match &self.change {
+            None => list(cluster, self.format).await,
+            Some(Change::Add(command)) => command.run(cluster).await,
+            Some(Change::Remove(command)) => command.run(cluster).await,
+        }
+    }
+}
 
 /// Reserves resources, or lists the reservations.
 #[derive(Debug, Args)]
 pub(crate) struct Reserve {
     /// Host name, IP address or ID of the agent.
-    #[arg(requires_all = ["role", "resources"])]
+    #[arg(index = 1, requires_all = ["role", "resources"])]
     host: Option<String>,
     /// The role that gets the resources, together with the roles below it.
-    #[arg(value_parser = parse_role)]
+    #[arg(index = 2, value_parser = parse_role)]
     role: Option<Role>,
     /// The resources, such as 'cpus:2;mem:4096;disk:10240'.
-    #[arg(value_parser = parse_resources)]
+    #[arg(index = 3, value_parser = parse_resources)]
     resources: Option<Resources>,
     /// Takes the resources from the reservation of this parent role, not from unreserved ones.
     #[arg(long, value_name = "ROLE", requires = "host", value_parser = parse_role)]
@@ -62,7 +89,7 @@ impl Reserve {
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
         let (Some(host), Some(role), Some(wanted)) = (&self.host, &self.role, &self.resources)
         else {
-            return list(cluster).await;
+            return list(cluster, Format::default()).await;
         };
         if let Some(from) = self
             .from
@@ -110,7 +137,7 @@ impl Unreserve {
         let dynamic = all.filter(Resource::is_dynamically_reserved);
         if all.is_empty() {
             return Err(format!(
-                "'{role}' has no reservation on {host}. `mesos reserve` lists the reservations"
+                "'{role}' has no reservation on {host}. `mesos reservations` lists the reservations"
             )
             .into());
         }
@@ -153,7 +180,7 @@ impl Unreserve {
     }
 }
 
-async fn list(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+async fn list(cluster: &Cluster, format: Format) -> Result<(), Box<dyn Error>> {
     let mut rows = Vec::new();
     for agent in cluster.agents().await?.agents {
         let agent = Inventory::of(&agent)?;
@@ -175,8 +202,5 @@ async fn list(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
         }
     }
     rows.sort();
-    print_text(&table(
-        ["HOST", "ROLE", "KIND", "RESERVED", "UNUSED"],
-        &rows,
-    ))
+    format.print_table(["HOST", "ROLE", "KIND", "RESERVED", "UNUSED"], &rows)
 }

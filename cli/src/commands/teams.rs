@@ -1,5 +1,6 @@
 //! `mesos teams`, for a cluster from `mesos init`.
 
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use client::cluster::Cluster;
 use client::http_client::Authorization;
 use client::settings::masters;
 use extensions::team_usage::{Item, TeamUsage, UsageTable};
-use serde_json::Value;
+use serde_json::{Value, json};
 use setup::Secret;
 use setup::api::{CallError, operate};
 use setup::defaults::TEAM_SHARES;
@@ -19,9 +20,10 @@ use tokio::time::{sleep, timeout};
 
 use super::logins::{invitation, own_gateway, warn_of_namesakes};
 use super::quota::{Bounds, limits_of, parse_bounds, remove_if_set, set_limit};
-use crate::output::{note, print_hint, print_text};
+use crate::output::{Format, note, print_hint, print_pretty, print_text};
 use crate::roster::await_applied;
 use crate::scheduler::{Scheduler, SchedulerError, teams};
+use crate::suggest::did_you_mean;
 use crate::table::table;
 
 /// The member of a new team for which none is named.
@@ -38,6 +40,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 pub(crate) struct Teams {
     #[command(subcommand)]
     change: Option<Change>,
+    #[command(flatten)]
+    format: Format,
 }
 
 #[derive(Debug, Subcommand)]
@@ -97,6 +101,11 @@ impl Teams {
                     .unwrap_or_default();
                 return if own.is_empty() {
                     Err(error)
+                } else if self.format.json {
+                    let entries = own
+                        .iter()
+                        .map(|(team, usage)| json!({"name": team, "usage": usage}));
+                    print_pretty(&entries.collect::<Vec<_>>())
                 } else {
                     print_usage(&own)
                 };
@@ -104,6 +113,7 @@ impl Teams {
             result => result?,
         };
         match self.change {
+            None if self.format.json => print_pretty(&entries(&listing, cluster).await),
             None => list(&listing, cluster).await,
             Some(Change::Add {
                 team,
@@ -208,6 +218,17 @@ fn print_usage(table: &UsageTable) -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
+/// Returns the teams for `--json`. Their `usage` is `null` if the scheduler doesn't tell it.
+async fn entries(listing: &Listing, cluster: &Cluster) -> Vec<Value> {
+    let table = timeout(USAGE_TIMEOUT, teams::read(&Scheduler::new(cluster))).await;
+    let table = table.ok().and_then(Result::ok).unwrap_or_default();
+    let entries = listing.teams.iter().map(|(team, rights)| {
+        let members: BTreeMap<_, _> = listing.members(team).into_iter().collect();
+        json!({"name": team, "user": user(team), "role": role(team), "members": members, "rights": rights, "usage": table.get(team)})
+    });
+    entries.collect()
+}
+
 async fn list(listing: &Listing, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
     list_members(listing)?;
     if listing.teams.is_empty() {
@@ -307,7 +328,7 @@ async fn delete(team: &str, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
         ("workloads", "name", "status"),
         ("batches", "name", "status --all"),
         ("volumes", "service", "volumes"),
-        ("secrets", "name", "secret"),
+        ("secrets", "name", "secrets"),
     ] {
         let all: Vec<Value> = match scheduler.get(list).await {
             // A scheduler of release 1.13 hosts no batches.
@@ -353,6 +374,9 @@ async fn add(
                 secret: Secret::random(),
             })
             .await;
+            if added.is_ok() && !listing.logins.contains_key(&principal(team, member)) {
+                report_new_login(team, member, listing);
+            }
             (
                 principal(team, member),
                 added.map(|token| format!("\n{}", invitation(member, &token, own_gateway()))),
@@ -386,6 +410,22 @@ async fn add(
         await_limits(team, &quota.unwrap_or_default(), cluster).await;
     }
     print_text(&tokens)
+}
+
+/// Says that a member has got a login of her own, since her name may be a mistyped one.
+fn report_new_login(team: &str, member: &str, listing: &Listing) {
+    let members = listing.members(team).into_iter().map(|it| it.0);
+    let mut alike = did_you_mean(
+        member,
+        listing.people.keys().map(String::as_str).chain(members),
+    );
+    if !alike.is_empty() {
+        alike += &format!(" Then `mesos teams remove {team} {member}` takes this back.");
+    }
+    note(&format!(
+        "Made the new login {}, for this team alone.{alike}",
+        principal(team, member)
+    ));
 }
 
 /// Waits a little for the scheduler to have a team's limits, so that they apply to the next command.

@@ -1,4 +1,4 @@
-//! `mesos token` and `mesos tokens`.
+//! `mesos tokens`.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -13,13 +13,13 @@ use setup::commands::parse_token;
 use setup::protocol::{IssuedToken, Request};
 use setup::{TokenKind, date};
 
-use crate::output::{print_hint, print_text};
+use crate::output::{Format, print_hint, print_pretty, print_text};
 use crate::roster::await_applied;
 use crate::table::table;
 
-/// Makes a token.
+/// Makes a token for `join` or `login`.
 #[derive(Debug, Args)]
-#[command(after_help = "Example: mesos token agent --valid=1h")]
+#[command(after_help = "Example: mesos tokens add agent --valid=1h")]
 pub(crate) struct Token {
     /// The right that it gives.
     kind: TokenKind,
@@ -43,7 +43,7 @@ impl Token {
                 seconds: self.valid.map(|it| it.as_secs()),
             },
             (_, Some(_)) => return Err(
-                "Only agents form scaling groups. Run `mesos token agent` with --scaling-group."
+                "Only agents form scaling groups. Run `mesos tokens add agent` with --scaling-group."
                     .into(),
             ),
         };
@@ -51,17 +51,21 @@ impl Token {
     }
 }
 
-/// Lists or revokes tokens.
+/// Lists, makes or revokes tokens.
 #[derive(Debug, Args)]
 #[command(after_help = "Example: mesos tokens revoke 3f9a1c07b2e4")]
 pub(crate) struct Tokens {
     #[command(subcommand)]
     command: Option<TokensCommand>,
+    #[command(flatten)]
+    format: Format,
 }
 
 #[derive(Debug, Subcommand)]
 enum TokensCommand {
+    Add(Token),
     /// Revokes a token. Machines and people that have used it stay.
+    #[command(alias = "remove")]
     Revoke {
         /// Its ID in the list, or the token itself, or `-` to read that from the standard input.
         token: String,
@@ -70,8 +74,10 @@ enum TokensCommand {
 
 impl Tokens {
     pub(crate) async fn run(self) -> Result<(), Box<dyn Error>> {
-        let Some(TokensCommand::Revoke { token }) = self.command else {
-            return list(operate(Request::ListTokens).await?);
+        let token = match self.command {
+            None => return list(operate(Request::ListTokens).await?, self.format),
+            Some(TokensCommand::Add(command)) => return command.run().await,
+            Some(TokensCommand::Revoke { token }) => token,
         };
         let request = if token.len() == ID_DIGITS {
             Request::RevokeToken(token)
@@ -88,7 +94,10 @@ impl Tokens {
     }
 }
 
-fn list(tokens: BTreeMap<String, IssuedToken>) -> Result<(), Box<dyn Error>> {
+fn list(tokens: BTreeMap<String, IssuedToken>, format: Format) -> Result<(), Box<dyn Error>> {
+    if format.json {
+        return print_pretty(&tokens);
+    }
     let mut tokens: Vec<_> = tokens.into_iter().collect();
     tokens.sort_by_key(|(_, it)| it.issued);
     let rows = tokens.into_iter().map(|(id, it)| {

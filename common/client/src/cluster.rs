@@ -82,9 +82,7 @@ pub enum ClusterError {
     #[error("no master leads: each refers to another one")]
     NoLeader,
     /// ZooKeeper doesn't respond, or has no leading master.
-    #[error(
-        "found no leading master at {0}\nAre ZooKeeper and a master with the same --zk running?"
-    )]
+    #[error("found no leading master at {0}\n{advice}", advice = advice_on_the_way().unwrap_or("Are ZooKeeper and a master with the same --zk running?"))]
     NotElected(String),
     /// No master of a list leads.
     #[error("found no leading master: {0}\n{advice}", advice = advice_on_the_way().unwrap_or("Are the masters and most servers of ZooKeeper running?"))]
@@ -94,9 +92,14 @@ pub enum ClusterError {
     Locator(String),
 }
 
-/// Returns the advice if no master of a cluster from `mesos login` answers.
+/// Returns the advice if no master answers, for a user who has logged in or has no cluster yet.
 fn advice_on_the_way() -> Option<&'static str> {
-    settings::selected().map(|_| "Do most servers run? If you reach one only by another address, or only its port 5055, run `mesos login --via=ADDRESS`.")
+    if settings::is_unconfigured() {
+        return Some(
+            "You have no cluster yet. `mesos init` creates one on this machine, and `mesos login TOKEN` uses an existing one. For any other, set --master or MESOS_MASTER.",
+        );
+    }
+    settings::selected().map(|_| "`mesos doctor` checks the servers. If you reach one only by another address, or only its port 5055, run `mesos login --via=ADDRESS`.")
 }
 
 fn explain_login() -> &'static str {

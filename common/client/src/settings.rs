@@ -30,10 +30,14 @@ pub const MASTER_PORT: u16 = 5050;
 /// A file that exists on the machines of a cluster from `mesos init`.
 const MEMBER_FILE: &str = "/etc/mesos/cluster/masters";
 const NO_LOGIN: &str = "it has no login, and this machine's cluster needs one. Run `mesos login` with a token from \
-                        `mesos token admin`, which root can make on a server";
+                        `mesos tokens add admin`, which root can make on a server";
 
 /// The cluster that this process has selected.
 static SELECTED: OnceLock<KnownCluster> = OnceLock::new();
+
+/// The masters of a machine on which nobody has named any: the one in the package's `/etc/mesos/zk`, and the last resort.
+const UNCONFIGURED_MASTERS: [&str; 2] = ["zk://localhost:2181/mesos", "127.0.0.1:5050"];
+static IS_UNCONFIGURED: OnceLock<bool> = OnceLock::new();
 
 /// The reason why the settings file can't be used.
 #[derive(Debug, Error)]
@@ -222,7 +226,9 @@ impl Settings {
             if Path::new(MEMBER_FILE).exists() {
                 return Err(unusable(NO_LOGIN));
             }
-            return Ok(default_master());
+            let master = default_master();
+            IS_UNCONFIGURED.get_or_init(|| UNCONFIGURED_MASTERS.contains(&master.as_str()));
+            return Ok(master);
         };
         if let Some((name, cluster)) = cluster {
             if let Some(address) = settings.gateways.get(name) {
@@ -237,6 +243,11 @@ impl Settings {
 /// Returns the cluster that [`Settings::select`] has selected, if any.
 pub fn selected() -> Option<&'static KnownCluster> {
     SELECTED.get()
+}
+
+/// Returns whether [`Settings::select`] has found neither a login nor a master that somebody has named.
+pub fn is_unconfigured() -> bool {
+    IS_UNCONFIGURED.get() == Some(&true)
 }
 
 fn master_variable() -> Option<String> {

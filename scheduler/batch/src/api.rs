@@ -110,7 +110,7 @@ pub enum State {
     Done,
     /// It has used up its attempts.
     Failed,
-    /// It won't run, since a user or `--max_failures` has stopped its batch.
+    /// It won't run, since a user or `--max-failures` has stopped its batch.
     Cancelled,
     /// It has succeeded, but its sandbox is removed or its agent is away, and the batch is not collected.
     Lost,
@@ -147,7 +147,7 @@ pub enum Wait {
     Recovering,
     /// The values of `--env` were lost with the key of the secrets.
     VariablesLost,
-    /// As many run as `--at_most` allows.
+    /// As many run as `--at-most` allows.
     AtMost(usize),
     /// Maintenance begins on the free agents before `--timeout` ends.
     Maintenance,
@@ -168,7 +168,7 @@ pub enum Wait {
 pub enum Stop {
     /// A user has cancelled it.
     Cancelled,
-    /// `--max_failures` was reached.
+    /// `--max-failures` was reached.
     MaxFailures,
     /// No agent could start a command.
     StartsNowhere,
@@ -234,7 +234,7 @@ pub struct CommandStatus {
     pub number: usize,
     /// The name of its tasks and files, such as `build-7`.
     pub name: String,
-    /// Its line of `--each_line`, or its number of `--array`.
+    /// Its line of `--each-line`, or its number of `--array`.
     pub input: Option<String>,
     /// The command as a user would type it.
     pub command: String,
@@ -355,7 +355,7 @@ impl fmt::Display for Wait {
             Self::VariablesLost => {
                 f.write_str("the values of --env were lost: remove it, and submit it again")
             }
-            Self::AtMost(most) => write!(f, "further commands wait because of --at_most={most}"),
+            Self::AtMost(most) => write!(f, "further commands wait because of --at-most={most}"),
             Self::Maintenance => f.write_str(
                 "no command starts on a machine whose maintenance begins before --timeout ends",
             ),
@@ -388,7 +388,7 @@ impl fmt::Display for Stop {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Cancelled => "it was cancelled",
-            Self::MaxFailures => "--max_failures was reached",
+            Self::MaxFailures => "--max-failures was reached",
             Self::StartsNowhere => "no agent could start a command",
         })
     }

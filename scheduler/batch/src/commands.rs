@@ -33,7 +33,7 @@ use crate::definition::Settings;
 use crate::ended::{Cause, Circumstances, Ended};
 use crate::{Needs, Run, Tally, Task, Tasks};
 
-/// The framework's label with the value of `--at_most`, for `mesos why`.
+/// The framework's label with the value of `--at-most`, for `mesos why`.
 pub const AT_MOST_LABEL: &str = "mesos.at_most";
 
 /// The framework's label while it avoids agents because of their maintenance.
@@ -104,9 +104,9 @@ pub struct Commands {
 pub struct Terminal {
     /// The flags that the commands in the report need.
     pub hints: Hints,
-    /// `--only_output`.
+    /// `--only-output`.
     pub shows_only_output: bool,
-    /// A copy to read in place of the file of `--commands` or `--each_line`.
+    /// A copy to read in place of the file of `--commands` or `--each-line`.
     pub input: Option<std::path::PathBuf>,
     /// The number of its job's run, in a detached batch of release 1.13.
     pub job_run: Option<u64>,

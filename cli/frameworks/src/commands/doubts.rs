@@ -56,7 +56,7 @@ pub(super) fn check_first_word(words: &[String]) -> Result<(), String> {
     let advice = match first.get(..2) {
         Some("-d") => "To leave the commands to the cluster, give --detach",
         Some("-e") => "For a variable, give --env=NAME=VALUE",
-        Some("-j" | "-P") => "For a limit, give --at_most=N",
+        Some("-j" | "-P") => "For a limit, give --at-most=N",
         _ => "Flags begin with two dashes; see --help",
     };
     Err(format!("There is no flag {first}. {advice}"))
@@ -77,7 +77,7 @@ pub(super) fn about_words(words: &[String], late_flags: &[String]) -> Option<Str
              before the command to pass it on"
         ))
     } else {
-        let text = "::: is taken as a part of the command. For inputs, give --each_line or --array";
+        let text = "::: is taken as a part of the command. For inputs, give --each-line or --array";
         words.iter().any(|it| it == ":::").then(|| text.to_owned())
     }
 }
@@ -167,9 +167,9 @@ mod tests {
     fn the_habits_of_gnu_parallel_get_a_warning() {
         let doubt = |text, flags| about_words(&words(text), &words(flags));
         let refusal = |text| check_first_word(&words(text)).unwrap_err();
-        assert!(refusal("-j4 gzip {}").contains("--at_most"));
+        assert!(refusal("-j4 gzip {}").contains("--at-most"));
         assert!(refusal("-k gzip {}").contains("--help"));
-        assert!(doubt("gzip ::: a b", "").unwrap().contains("--each_line"));
+        assert!(doubt("gzip ::: a b", "").unwrap().contains("--each-line"));
         assert!(
             doubt("./work {}", "--log=a")
                 .unwrap()

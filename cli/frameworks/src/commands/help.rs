@@ -37,8 +37,8 @@ const GROUPS: [(&str, &str); 7] = [
 const TAIL: &str = "
 Examples:
   mesos run --cpus=2 --mem=1GB 'make test'
-  mesos run --only_output 'tar -c /etc/mesos' > settings.tar
-  mesos run --each_line=list --workdir=. --output=out --keep_order 'wc -l {}'
+  mesos run --only-output 'tar -c /etc/mesos' > settings.tar
+  mesos run --each-line=list --workdir=. --output=out --keep-order 'wc -l {}'
   mesos run --array=1-1000 --state=batch.state --attempts=3 'simulate {}'
   mesos run --detach --name=fit --array=1-1000 --file=fit.py --collect=fit.csv './fit.py {}'
 

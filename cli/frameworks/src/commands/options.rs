@@ -22,7 +22,7 @@ use crate::shell;
 /// Maximum size of a list. A longer file is refused before it is read.
 const MAX_FILE_BYTES: u64 = 256 << 20;
 
-/// Maximum size of a line of `--each_line`. Linux takes 128 kB for a variable with its name.
+/// Maximum size of a line of `--each-line`. Linux takes 128 kB for a variable with its name.
 const MAX_INPUT_BYTES: usize = 100_000;
 
 pub(super) const FLAGS: &[Flag] = &[
@@ -177,7 +177,7 @@ pub(super) fn apply(plan: &mut Commands, flags: &Flags) -> Result<(), Box<dyn Er
     }
     let retries_failed = plan.take_trigger() || flags.get("retry_failed")?;
     if retries_failed && !flags.is_given("state") {
-        return Err("--retry_failed needs the --state of the earlier run".into());
+        return Err("--retry-failed needs the --state of the earlier run".into());
     }
     let list = read_list(
         flags,
@@ -186,10 +186,10 @@ pub(super) fn apply(plan: &mut Commands, flags: &Flags) -> Result<(), Box<dyn Er
         plan.first_command(),
     )?;
     if plan.terminal.shows_only_output && list.size()?.commands > 1 {
-        return Err("--only_output is for one command. Collect the output of many by --output=DIR --keep_order".into());
+        return Err("--only-output is for one command. Collect the output of many by --output=DIR --keep-order".into());
     }
     if retries_failed && plan.count() == 0 {
-        caution("--state is new, so --retry_failed runs all commands");
+        caution("--state is new, so --retry-failed runs all commands");
     }
     plan.configure(settings);
     let name: Option<String> = flags.get("name")?;
@@ -232,8 +232,8 @@ pub(crate) fn read_settings(flags: &Flags, base: &Settings) -> Result<Settings, 
         ..base.clone()
     };
     for (name, is_zero) in [
-        ("at_most", settings.at_most == Some(0)),
-        ("max_failures", settings.max_failures == Some(0)),
+        ("at-most", settings.at_most == Some(0)),
+        ("max-failures", settings.max_failures == Some(0)),
         ("timeout", settings.timeout == Some(Duration::ZERO)),
     ] {
         if is_zero {
@@ -254,7 +254,7 @@ pub(crate) fn read_list(
     const USAGE: &str = "Give either a command, or a file of --commands. See `mesos run --help`";
     let sources = ["commands", "each_line", "array"];
     if sources.iter().filter(|it| flags.is_given(it)).count() > 1 {
-        return Err("Give only one of --commands, --each_line and --array".into());
+        return Err("Give only one of --commands, --each-line and --array".into());
     }
     let words = flags.rest();
     if let Some(path) = flags.get::<Option<PathBuf>>("commands")? {
@@ -301,7 +301,7 @@ pub(crate) fn read_list(
     }
 }
 
-/// Checks a template, and reads `--each_line` or `--array` for it.
+/// Checks a template, and reads `--each-line` or `--array` for it.
 fn read_inputs(
     flags: &Flags,
     template: String,

@@ -295,7 +295,7 @@ fn a_missing_working_directory_is_the_fault_of_the_agent() {
 
 #[test]
 fn a_command_runs_unshared_after_its_executor_has_ended() {
-    let mut batch = Batch::start(&["--array=1-2", "--share_executors", "job {}"]);
+    let mut batch = Batch::start(&["--array=1-2", "--share-executors", "job {}"]);
     let tasks = batch.offer("one", 2);
     batch.update(&tasks[..1], CRASHED);
     batch.update(&tasks[1..], DRAINED);
@@ -308,7 +308,7 @@ fn a_command_runs_unshared_after_its_executor_has_ended() {
 
 #[test]
 fn enough_failures_stop_new_launches_and_end_the_report() {
-    let arguments = ["--array=1-5", "--max_failures=2", "job {}"];
+    let arguments = ["--array=1-5", "--max-failures=2", "job {}"];
     let mut batch = Batch::start(&arguments);
     let tasks = batch.offer("host", 3);
     batch.update(&tasks[..2], FAILED);
@@ -321,7 +321,7 @@ fn enough_failures_stop_new_launches_and_end_the_report() {
                     command-1  failed  host  job 1\n  Command exited with status 1\n\
                     command-2  failed  host  job 2\n  Command exited with status 1\n\
                     1 of 5 commands finished\n\
-                    Stopped with 2 not done: --max_failures was reached.\n\
+                    Stopped with 2 not done: --max-failures was reached.\n\
                     `mesos why command-2` shows why a command failed.\n";
     assert_eq!(batch.report(), expected);
 }
@@ -343,21 +343,21 @@ fn only_commands_that_neither_run_nor_have_finished_may_be_corrected() {
         (
             "good fixed slow later",
             "--quiet",
-            "2 has changed, but --retry_failed",
+            "2 has changed, but --retry-failed",
         ),
         (
             "other bad slow later",
-            "--retry_failed",
+            "--retry-failed",
             "1 has changed, but has finished",
         ),
         (
             "good bad other later",
-            "--retry_failed",
+            "--retry-failed",
             "3 has changed, but may still run",
         ),
         (
             "good slow later",
-            "--retry_failed",
+            "--retry-failed",
             "keep the number of commands",
         ),
         (
@@ -372,7 +372,7 @@ fn only_commands_that_neither_run_nor_have_finished_may_be_corrected() {
     let mut same = resume("good bad slow later", "--quiet").unwrap();
     assert_eq!(names(&same.offer("agent", 9)), ["command-4"]);
     assert_eq!(same.state.plan.take_records().len(), 2);
-    let mut fixed = resume("good fixed slow sooner", "--retry_failed").unwrap();
+    let mut fixed = resume("good fixed slow sooner", "--retry-failed").unwrap();
     let scripts = fixed.offer("agent", 9).into_iter();
     let scripts = Vec::from_iter(scripts.flat_map(|task| task.command?.value));
     assert_eq!(scripts, ["fixed", "sooner"]);
@@ -388,7 +388,7 @@ fn a_corrected_template_runs_only_for_the_failed_inputs() {
     let retry = |array| {
         Batch::resume(
             &batch.state,
-            &["--state=s", "--retry_failed", array, "new {}"],
+            &["--state=s", "--retry-failed", array, "new {}"],
         )
     };
     assert!(retry("--array=2-3").is_err());

@@ -23,7 +23,7 @@ const TOO_SMALL_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time that a batch with a free place waits for the resources of its ended task, before it asks.
 const REOFFER_TIMEOUT: Duration = Duration::from_millis(20);
 
-/// The state of a batch that `--at_most` holds back. The master offers what an ended task frees without
+/// The state of a batch that `--at-most` holds back. The master offers what an ended task frees without
 /// being asked, so the batch need not suppress and revive offers around each launch.
 #[derive(Default)]
 pub(super) struct Throttle {

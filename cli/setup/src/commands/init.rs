@@ -204,7 +204,7 @@ impl Init {
             command(TokenKind::Admin).await
         ));
         say(&format!(
-            "\nKeep these tokens secret. They are valid for a day, and `mesos token` makes new ones.\n\
+            "\nKeep these tokens secret. They are valid for a day, and `mesos tokens add` makes new ones.\n\
              The pages are at https://{}:{PORT}/, and `mesos logins show admin` prints their password. \
              First import `mesos authority show` into the browser.",
             machine.address

@@ -36,7 +36,7 @@ const COST_OF_LEAVING: &str =
     Running it again is harmless. It also brings an agent back after its removal, or with a new address."
 )]
 pub struct Join {
-    /// A token from `mesos init` or `mesos token`, or `-` to read it from the standard input.
+    /// A token from `mesos init` or `mesos tokens add`, or `-` to read it from the standard input.
     token: String,
     /// Keeps trying while the network, the clock or the servers are not ready: for 30 minutes, or as in `--wait=1h`.
     #[arg(long, value_name = "DURATION", num_args = 0..=1, require_equals = true, default_missing_value = "30mins",
@@ -230,9 +230,10 @@ impl Join {
             info.defaults,
         )?;
         if machine.is_server() && token.ticket.kind == TokenKind::Agent {
-            return Err(
-                format!("{address} is a server. Use a token from `mesos token server`.").into(),
-            );
+            return Err(format!(
+                "{address} is a server. Use a token from `mesos tokens add server`."
+            )
+            .into());
         }
         self.check_origin(former).await?;
         machine.subnet = info.subnet;
@@ -325,7 +326,7 @@ fn own_address(token: &Token) -> Result<Ipv4Addr> {
     if token.ticket.kind == TokenKind::Server {
         let advice = |it| {
             NotReady(format!(
-                "{it} For an agent, use a token from `mesos token agent`."
+                "{it} For an agent, use a token from `mesos tokens add agent`."
             ))
         };
         return Ok(checks::own_server(&token.servers).map_err(advice)?);

@@ -21,7 +21,7 @@ use crate::{Result, Secret, checks, list};
     `mesos --master=NAME COMMAND` uses another cluster than the current one."
 )]
 pub struct Login {
-    /// A token from `mesos init` or `mesos token`, or `-` to read it from the standard input.
+    /// A token from `mesos init` or `mesos tokens add`, or `-` to read it from the standard input.
     token: Option<String>,
     /// Your name for the cluster. By default, the address of its first server.
     #[arg(long, requires = "token", value_parser = parse_name)]
@@ -39,6 +39,9 @@ pub struct Login {
     /// Forgets the cluster of this name, with your password for it.
     #[arg(long, value_name = "NAME", conflicts_with = "token")]
     remove: Option<String>,
+    /// Lists your clusters as JSON, without their secrets.
+    #[arg(long, conflicts_with = "token")]
+    json: bool,
 }
 
 fn parse_name(text: &str) -> Result<String, &'static str> {
@@ -92,6 +95,14 @@ impl Login {
         } else if let Some(via) = &self.via {
             change_gateway(&mut settings, via).await?;
         }
+        if self.json {
+            let entries = settings.clusters.iter().map(|(name, it)| {
+                let (via, is_current) = (settings.gateways.get(name), settings.current.as_ref() == Some(name));
+                serde_json::json!({"name": name, "login": it.principal, "servers": it.servers, "via": via, "is_current": is_current})
+            });
+            say(&format!("{:#}", entries.collect::<serde_json::Value>()));
+            return Ok(());
+        }
         for (name, cluster) in &settings.clusters {
             let mark = if settings.current.as_ref() == Some(name) {
                 " (current)"
@@ -111,7 +122,7 @@ impl Login {
         }
         if settings.clusters.is_empty() {
             say(
-                "You have logged in to no cluster. `mesos token admin` on a server makes a token for that.",
+                "You have logged in to no cluster. `mesos tokens add admin` on a server makes a token for that.",
             );
         }
         Ok(())

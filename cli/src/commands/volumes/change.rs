@@ -55,7 +55,7 @@ impl FoundVolume {
                 let addition = space.with_amount(size - former);
                 if !agent.free(space.reservation_role()).contains_one(&addition) {
                     return Err(format!(
-                        "To grow, {title} needs another {} of the same reservation. See `mesos reserve`",
+                        "To grow, {title} needs another {} of the same reservation. See `mesos reservations`",
                         describe(&addition.into())
                     )
                     .into());

@@ -53,7 +53,7 @@ impl Create {
         let taken = take(&free, &wanted.into(), disk).map_err(|shortage| {
             format!(
                 "Too little disk is reserved for '{role}' and unused on {host}. {shortage}\n\
-                 Reserve more with `mesos reserve {} {} disk:{}`.",
+                 Reserve more with `mesos reservations add {} {} disk:{}`.",
                 quote(host),
                 quote(role.as_str()),
                 size.map_or("1024".to_owned(), |it| it.to_string())

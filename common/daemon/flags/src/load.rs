@@ -60,10 +60,14 @@ impl Program {
         argument.starts_with("--") && Given::parse(argument).needs_value(&self.names())
     }
 
-    /// Returns the lines of `--help` for the flags with these names.
+    /// Returns the lines of `--help` for the flags with these names, spelled with hyphens as in `mesos`.
     pub fn describe<'a>(&self, names: impl IntoIterator<Item = &'a str>) -> String {
         let all = self.names();
-        rows(names.into_iter().filter_map(|it| all.get(it).copied()))
+        rows(
+            names
+                .into_iter()
+                .filter_map(|it| Some(all.get(it)?.row_with_hyphens())),
+        )
     }
 
     /// Loads the flags from the arguments after the program's name, the folders in [`CONFIG_DIR`] and the

@@ -4,6 +4,9 @@ use std::fmt;
 
 use super::FlagError;
 
+/// The advice for an unknown flag of a program that runs a command.
+const SEPARATE: &str = "If it belongs to the command, write -- before the command";
+
 /// Error returned by [`Program::load_all`](super::Program::load_all). It names each offending setting
 /// in a line of its own.
 #[derive(Debug)]
@@ -42,14 +45,23 @@ impl Refusal {
     /// Returns the errors in plain words. Those of [`fmt::Display`] are Apache Mesos'.
     pub fn in_plain_words(&self) -> String {
         let all = [&*self.first].into_iter().chain(&self.others);
+        let flag = |name: &str| format!("--{}", name.replace('_', "-"));
         let lines = all.map(|problem| match &problem.error {
-            FlagError::Unknown(name) => format!("There is no flag --{name}. If it belongs to the command, write -- before the command"),
+            FlagError::Unknown(name) => format!("There is no flag {}. {SEPARATE}", flag(name)),
             FlagError::Misspelled(name, similar) => {
-                format!("There is no flag --{name}: did you mean --{similar}? If it belongs to the command, write -- before the command")
+                format!(
+                    "There is no flag {}: did you mean {}? {SEPARATE}",
+                    flag(name),
+                    flag(similar)
+                )
             }
-            FlagError::Duplicate(name, _) => format!("--{name} is given twice"),
-            FlagError::MissingValue(name) | FlagError::NegatedNonBoolean(name) => format!("--{name} needs a value: write --{name}=VALUE"),
-            FlagError::InvalidValue { name, shown, error } => format!("Invalid --{name} '{shown}': {error}"),
+            FlagError::Duplicate(name, _) => format!("{} is given twice", flag(name)),
+            FlagError::MissingValue(name) | FlagError::NegatedNonBoolean(name) => {
+                format!("{0} needs a value: write {0}=VALUE", flag(name))
+            }
+            FlagError::InvalidValue { name, shown, error } => {
+                format!("Invalid {} '{shown}': {error}", flag(name))
+            }
             _ => problem.to_string(),
         });
         Vec::from_iter(lines).join("\n")

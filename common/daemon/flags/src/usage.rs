@@ -21,7 +21,11 @@ pub(super) fn usage(program: &Program, flags: &[&Flag]) -> String {
     );
     listed.sort_by_key(|flag| flag.name);
     let usage = format!("Usage: {} [options] {}", program.name, program.arguments);
-    let mut text = format!("{}\n\n{}", usage.trim_end(), rows(listed));
+    let mut text = format!(
+        "{}\n\n{}",
+        usage.trim_end(),
+        rows(listed.iter().map(|it| (it.usage(), it.description())))
+    );
     if flags.iter().any(|it| it.support != Support::Implemented) {
         text.push_str(
             "\nOther flags of Apache Mesos have no effect. See docs/reference/flags.md.\n",
@@ -31,14 +35,14 @@ pub(super) fn usage(program: &Program, flags: &[&Flag]) -> String {
 }
 
 /// Returns flags in a column, with their help beside them.
-pub(super) fn rows<'a>(flags: impl IntoIterator<Item = &'a Flag>) -> String {
+pub(super) fn rows(flags: impl IntoIterator<Item = (String, String)>) -> String {
     let mut text = String::new();
-    for flag in flags {
-        let mut left = format!("  {}", flag.usage());
+    for (usage, description) in flags {
+        let mut left = format!("  {usage}");
         if left.len() + COLUMN_GAP > INDENT {
             text.extend([&std::mem::take(&mut left), "\n"]);
         }
-        for line in fill(&flag.description()) {
+        for line in fill(&description) {
             text.push_str(format!("{:INDENT$}{line}", std::mem::take(&mut left)).trim_end());
             text.push('\n');
         }
@@ -67,6 +71,15 @@ fn fill(description: &str) -> Vec<String> {
 }
 
 impl Flag {
+    /// Returns the usage and the help as `mesos` words them. A switch that is off needs no negation and no default.
+    pub(super) fn row_with_hyphens(&self) -> (String, String) {
+        let (usage, description) = match (self.kind, self.default) {
+            (Kind::Bool, Some("false")) => (format!("--{}", self.name), self.help.to_owned()),
+            _ => (self.usage(), self.description()),
+        };
+        (usage.replace('_', "-"), description)
+    }
+
     /// Returns how to give the flag, such as `--port=VALUE`.
     pub fn usage(&self) -> String {
         let names: Vec<_> = [self.name]

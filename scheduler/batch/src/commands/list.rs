@@ -188,7 +188,7 @@ impl Commands {
             let reason = match job.has_finished() {
                 _ if self.inherited.contains(&index) => "may still run",
                 true if !has_same_input => "has finished",
-                _ if !retries_failed => "--retry_failed is missing",
+                _ if !retries_failed => "--retry-failed is missing",
                 _ => return None,
             };
             Some(format!("Command {} has changed, but {reason}.", index + 1))

@@ -274,7 +274,7 @@ fn check_form(submission: &Submission) -> Result<Usage, String> {
         ),
         (
             counts.contains(&Some(0)),
-            "--at_most=0 or --max_failures=0 would run nothing".to_owned(),
+            "--at-most=0 or --max-failures=0 would run nothing".to_owned(),
         ),
         (
             !(Duration::from_secs(1)..=MAX_KEEP).contains(keep),

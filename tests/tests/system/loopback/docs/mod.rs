@@ -3,7 +3,6 @@
 //! The blocks of a page run in the same shell, on a machine with all programs in `target/debug` and
 //! `target/release`. Comments in the page, which `tests::page` explains, tell what a reader does besides.
 
-mod commands;
 mod links;
 
 use std::fs;

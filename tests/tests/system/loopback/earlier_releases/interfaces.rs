@@ -31,8 +31,8 @@ fn flags(command: &str) -> BTreeSet<String> {
         .collect()
 }
 
-/// Returns whether a program knows a flag that its help omits. It names all unknown flags when it
-/// refuses to start.
+/// Returns whether a program knows a flag that its help omits. It names the first unknown flag, or all,
+/// when it refuses to start.
 fn accepts(command: &str, flag: &str) -> bool {
     let mut words = command.split(' ');
     let mut command = Command::new(program(words.next().unwrap()));
@@ -41,12 +41,16 @@ fn accepts(command: &str, flag: &str) -> bool {
         .args([&format!("--{flag}=x"), "--no_such_flag"]);
     let mut refusal = Process::start(&mut command);
     refusal.wait();
-    let is_unknown = |flag| {
-        refusal
-            .printed()
-            .contains(&format!("unknown flag '{flag}'"))
+    let is_unknown = |flag: &str| {
+        let sentences = [
+            format!("unknown flag '{flag}'"),
+            format!("no flag --{}", flag.replace('_', "-")),
+            format!("unexpected argument '--{flag}'"),
+        ];
+        sentences.iter().any(|it| refusal.printed().contains(it))
     };
-    is_unknown("no_such_flag") && !is_unknown(flag)
+    let is_switch = refusal.printed().contains("unexpected value 'x'");
+    is_switch || is_unknown("no_such_flag") && !is_unknown(flag)
 }
 
 #[test]

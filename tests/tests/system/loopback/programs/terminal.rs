@@ -115,7 +115,7 @@ fn help_and_tables_fit_and_a_shortened_id_is_accepted() {
     };
     assert!(shown(&["--help"], "MESOS_SECRET.").contains("Daily work:"));
     shown(&["deploy", "--help"], "--help");
-    shown(&["run", "--help"], "--[no-]version");
+    shown(&["run", "--help"], "--version");
 
     let agents = shown(&["agents"], "-S0");
     let id = agents.rsplit(' ').next().unwrap();

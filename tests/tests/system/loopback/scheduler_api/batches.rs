@@ -93,7 +93,7 @@ fn an_attached_batch_is_one_thing_for_all_commands() {
         &site,
         "mesos why many",
         0,
-        &[COUNTS, "status 3", "--at_most=2"],
+        &[COUNTS, "status 3", "--at-most=2"],
     );
     check(&site, "mesos logs many", 0, &[COUNTS, "many-1 | is 1"]);
     let get = |path: &str| http::get(site.cluster.address, path);

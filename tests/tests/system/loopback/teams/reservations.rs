@@ -55,7 +55,7 @@ fn a_reservation_is_kept_from_others_and_can_be_passed_down() {
 fn data_is_deleted_only_when_it_is_unused_and_on_confirmation() {
     let cluster = start();
     let create = "volumes create node1 db pg --size=1GB";
-    assert_refused(&cluster, &[(create, "`mesos reserve node1 db")]);
+    assert_refused(&cluster, &[(create, "`mesos reservations add node1 db")]);
     mesos(&cluster, "reserve node1 db disk:2048");
     mesos(&cluster, create);
     let file = cluster
