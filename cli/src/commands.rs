@@ -256,7 +256,9 @@ fn execute(master: Option<String>, command: Command) -> Result<ExitCode, Box<dyn
             return status.map(ExitCode::from);
         }
         Command::Doctor(command) => {
-            command.check_own_machine()?;
+            if master.is_none() {
+                command.check_own_machine()?;
+            }
             let master = select(master)?;
             runtime::run(async { command.run(&connect(&master)?, &master).await })
         }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use client::cluster::{Cluster, ClusterError};
 use daemon::flags::Flags;
 use model::{Role, teams};
+use nix::unistd::{getpgrp, getpid};
 use scheduler_batch::definition::Settings;
 use scheduler_client::Scheduler;
 use scheduler_client::uploads::{self, Archive, Item};
@@ -73,7 +74,8 @@ pub(crate) async fn run(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
 /// Asks for the user's teams. A person at a terminal learns at once that there is no master. A script may have just
 /// started one, so it waits as long as the framework would.
 async fn own_teams(cluster: &Cluster) -> Result<Vec<String>, ClusterError> {
-    if io::stderr().is_terminal() {
+    // An interactive shell gives each command a process group of its own, and a script doesn't.
+    if io::stderr().is_terminal() && getpgrp() == getpid() {
         if !cluster.is_from_init()
             && let Err(error) = cluster.json::<IgnoredAny>("/version").await
             && error.is_temporary()

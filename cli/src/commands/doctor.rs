@@ -19,7 +19,7 @@ use std::error::Error;
 use std::fmt::Write as _;
 
 use clap::Args;
-use client::cluster::Cluster;
+use client::cluster::{Cluster, ClusterError};
 use serde::Serialize;
 use setup::api::CallError;
 
@@ -67,6 +67,9 @@ impl Doctor {
         let (facts, views) = tokio::join!(Facts::gather(cluster, locator), Views::ask());
         let error = match facts {
             Ok(facts) => return self.conclude(&findings(facts, &views).await),
+            Err(
+                error @ (ClusterError::Unauthenticated | ClusterError::Refused { status: 403, .. }),
+            ) => return Err(error.into()),
             Err(error) => error,
         };
         let (ensemble, disks, outages) = tokio::join!(
@@ -76,17 +79,12 @@ impl Doctor {
         );
         let mut findings = outages::findings(&outages);
         findings.extend(machines::without_majority(&views));
-        let is_explained = findings.iter().any(|it| it.level == Level::Fail);
         findings.extend(ensemble.iter().flat_map(checks::without_master));
         findings.extend(checks::nearly_full(&disks));
         if !findings.is_empty() {
             self.print(&findings)?;
         }
-        Err(if is_explained {
-            "No master leads. Tasks that run go on.".into()
-        } else {
-            error.into()
-        })
+        Err(error.into())
     }
 
     /// Checks this machine. Fails if it has lost its address, which would distort all other findings.

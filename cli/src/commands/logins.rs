@@ -307,7 +307,7 @@ async fn set_password() -> Result<(), Box<dyn Error>> {
         .map(|it| format!("{it}:{}", gateway::PORT));
     let address = own_gateway().or(direct).unwrap_or_default();
     print_text(&format!(
-        "`mesos ui` opens the pages without a password. To use it, import the output of `mesos authority show` into your \
+        "`mesos ui` needs no password. To log in with this one, import the output of `mesos authority show` into your \
          browser, open https://{address}/ and log in as {principal}.\n\
          Don't go past a warning about the certificate: an administrator may have to run `mesos authority add-name`.\n"
     ))

@@ -420,7 +420,8 @@ fn report_new_login(team: &str, member: &str, listing: &Listing) {
         listing.people.keys().map(String::as_str).chain(members),
     );
     if !alike.is_empty() {
-        alike += &format!(" Then `mesos teams remove {team} {member}` takes this back.");
+        alike +=
+            &format!(" If that was a typo, undo it with `mesos teams remove {team} {member}`.");
     }
     note(&format!(
         "Made the new login {}, for this team alone.{alike}",

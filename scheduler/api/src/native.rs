@@ -448,8 +448,12 @@ fn deploy(call: &Call<'_>) -> Handled {
         .collect();
     let concealed = parameters(call.request, "conceal");
     let mut edits = Vec::new();
-    for definition in &mut found.workloads {
-        definition.spec.concealed = concealed.iter().cloned().collect();
+    for (index, definition) in found.workloads.iter_mut().enumerate() {
+        let keys = concealed.iter().filter_map(|it| match it.split_once('.') {
+            Some((own, key)) => (own.parse() == Ok(index)).then_some(key),
+            None => Some(it),
+        });
+        definition.spec.concealed = keys.map(str::to_owned).collect();
         let edit = Edit::new(definition, call.state, pulls);
         // The mark alone must not make a new version, which would run a job on deployment again.
         if let Some(present) = call.state.workload(&definition.name)

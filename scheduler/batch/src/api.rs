@@ -388,7 +388,7 @@ impl fmt::Display for Stop {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Cancelled => "it was cancelled",
-            Self::MaxFailures => "--max-failures was reached",
+            Self::MaxFailures => "--max_failures was reached",
             Self::StartsNowhere => "no agent could start a command",
         })
     }

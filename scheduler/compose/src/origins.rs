@@ -41,16 +41,26 @@ impl Origins {
         )
     }
 
-    /// Returns the keys of the short form whose values may come from `.env`, an `env_file` or the environment.
-    pub fn keys_with_variables(&self) -> BTreeSet<&str> {
-        let parts = (self.0.iter()).flat_map(|it| it.parts.iter().map(move |part| (it, part)));
-        let keys = parts.filter_map(|(service, (path, place))| {
-            let key = path.trim_start_matches('/').split(['/', '(']).next()?;
+    /// Iterates over the keys into which variables were put, each with the index of its definition.
+    pub fn keys_with_variables(&self) -> impl Iterator<Item = (usize, &str)> {
+        self.0.iter().enumerate().flat_map(|(index, service)| {
             // Some keys have the place of their whole service.
-            let is_own = service.place.key != place.key;
-            (key == "env" || is_own && !place.inserted.is_empty()).then_some(key)
-        });
-        keys.collect()
+            let parts = (service.parts.iter())
+                .filter(|(_, it)| it.key != service.place.key && !it.inserted.is_empty());
+            parts.filter_map(move |(path, _)| {
+                Some((
+                    index,
+                    path.trim_start_matches('/').split(['/', '(']).next()?,
+                ))
+            })
+        })
+    }
+
+    /// Takes the values of all services' variables out of a message that has no path.
+    pub fn hide_values(&self, message: &str) -> String {
+        (self.0.iter()).fold(message.to_owned(), |text, it| {
+            it.hide_values(&it.place, &text)
+        })
     }
 }
 

@@ -110,7 +110,7 @@ impl Difference {
         values.chain(others).collect()
     }
 
-    /// Takes out the values of concealed keys. An earlier release has marked none, so any text beside them goes, too.
+    /// Takes out the values of concealed keys. Also hides all other strings, because the former version may have no marks.
     fn conceal(self, keys: &BTreeSet<String>) -> Self {
         match self {
             Self::Value { path, old, new }

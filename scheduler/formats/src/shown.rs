@@ -23,6 +23,9 @@ const MAX_SHORTENED_ITEMS: usize = 20;
 /// Shown in place of a concealed value.
 pub(crate) const HIDDEN: &str = "(hidden)";
 
+/// The keys of an entry of `files` that have its content.
+const FILE_CONTENTS: [&str; 2] = ["text", "base64"];
+
 /// A definition as a file.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Shown {
@@ -38,11 +41,20 @@ impl Shown {
         let spec = revision.spec.as_written();
         spec.concealed.first()?;
         let mut written = shortest(short::write(&workload.name, &spec), &spec);
-        let mut is_changed = false;
+        let whole = written.clone();
         for key in &spec.concealed {
-            is_changed |= written.get_mut(key).map(conceal).is_some();
+            match written.get_mut(key) {
+                Some(Value::Array(files)) if key == "files" => {
+                    let contents = files.iter_mut().filter_map(Value::as_object_mut).flatten();
+                    contents
+                        .filter(|it| FILE_CONTENTS.contains(&it.0.as_str()))
+                        .for_each(|it| conceal(it.1));
+                }
+                Some(value) => conceal(value),
+                None => {}
+            }
         }
-        is_changed.then(|| Self {
+        (written != whole).then(|| Self {
             text: service_file([written]),
             is_complete: is_short_form(&spec),
         })

@@ -321,7 +321,7 @@ fn enough_failures_stop_new_launches_and_end_the_report() {
                     command-1  failed  host  job 1\n  Command exited with status 1\n\
                     command-2  failed  host  job 2\n  Command exited with status 1\n\
                     1 of 5 commands finished\n\
-                    Stopped with 2 not done: --max-failures was reached.\n\
+                    Stopped with 2 not done: --max_failures was reached.\n\
                     `mesos why command-2` shows why a command failed.\n";
     assert_eq!(batch.report(), expected);
 }

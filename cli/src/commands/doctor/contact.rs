@@ -11,7 +11,7 @@ use http::Method;
 use runtime::tls::Tls;
 use runtime::{Node, World};
 use setup::protocol;
-use tokio::net::TcpStream;
+use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
 use super::outages::{Contact, Evidence, Outage};
@@ -41,20 +41,26 @@ pub(super) async fn examine(suspects: Vec<Suspect>) -> Vec<Outage> {
     let mut evidence = join_all(probes).await.into_iter();
     suspects
         .into_iter()
-        .filter_map(|it| Outage::of(it, evidence.next()))
+        .filter_map(|it| Outage::of(it, evidence.next().flatten()))
         .collect()
 }
 
-async fn gather(suspect: &Suspect, client: &Client) -> Evidence {
+/// Returns `None` if the suspect's host name doesn't resolve here.
+async fn gather(suspect: &Suspect, client: &Client) -> Option<Evidence> {
+    timeout(PROBE_TIMEOUT, lookup_host(&suspect.address))
+        .await
+        .ok()?
+        .ok()?
+        .next()?;
     let others = WITNESS_PORTS.map(|port| format!("{}:{port}", suspect.host()));
     let (contact, others) = tokio::join!(
         request(&suspect.address, client),
         join_all(others.iter().map(|it| connect(it)))
     );
-    Evidence {
+    Some(Evidence {
         contact,
         is_machine_up: others.iter().any(|it| *it != Err(Contact::Silent)),
-    }
+    })
 }
 
 async fn connect(address: &str) -> Result<(), Contact> {

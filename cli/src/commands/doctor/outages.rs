@@ -11,8 +11,8 @@ use super::{Finding, Level};
 use crate::output::hints::quote;
 use crate::output::some_of;
 
-/// Difference between two clocks from which it counts as the cause of an outage.
-const MAX_CLOCK_OFFSET_SECS: f64 = 600.0;
+/// Difference between two clocks from which it counts as the cause of an outage. Certificates are backdated by as much.
+const MAX_CLOCK_OFFSET_SECS: f64 = 3600.0;
 
 /// The reaction of a port to a connection and a request.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -118,35 +118,37 @@ impl Outage {
         let (unit, symptom) = (self.suspect.service.name(), &self.suspect.symptom);
         let last_resort = match symptom {
             Symptom::LostAgent(name)
-                if matches!(self.cause, Cause::MachineAway | Cause::Unknown) =>
+                if matches!(self.cause, Cause::MachineAway | Cause::Unknown)
+                    && self.suspect.level == Level::Fail
+                    && !self.suspect.is_machine_heard =>
             {
                 format!(
-                    " Only if the machine is lost for good, `mesos drain --gone {}` removes it. Its services then need an \
-                 export of their volumes, or start empty.",
+                    " Only if the machine is lost for good, `mesos drain --gone {}` removes it. That gives up its \
+                     volumes: their services then start from an export, or empty.",
                     quote(name)
                 )
             }
             Symptom::NotServing if matches!(self.cause, Cause::Stopped | Cause::Unknown) => {
                 format!(
                     " If that log shows damaged data, run `systemctl stop {unit} && mv {DATA_DIR}/version-2 \
-                 {DATA_DIR}/damaged-$(date +%s) && systemctl start {unit}`. It then copies all from the other servers, \
-                 which serve, so nothing is lost."
+                     {DATA_DIR}/damaged-$(date +%s) && systemctl start {unit}`. ZooKeeper then copies its data \
+                     from the healthy servers."
                 )
             }
             _ => String::new(),
         };
         let first = match self.cause {
-            Cause::MachineAway => "Check its power and its network. Its daemons return by themselves. `mesos doctor` there \
-                 tells a changed address."
+            Cause::MachineAway => "Check its power and its network. Its daemons return by themselves. If its IP address \
+                 has changed, run `mesos doctor` on that machine."
                 .to_owned(),
-            Cause::WrongClock => "Correct the clock that is wrong, and run chrony or systemd-timesyncd there. The daemons \
-                 then recover by themselves."
+            Cause::WrongClock => "Correct the wrong clock, which is this machine's if all servers are named. Run chrony or \
+                 systemd-timesyncd everywhere. The daemons recover by themselves."
                 .to_owned(),
             Cause::CutOff => format!(
                 "Unless it has just started, look for a firewall or a broken network between it and the servers: see \
                  docs/operate/firewalls.md. `journalctl -u {unit}` there names what it can't reach."
             ),
-            Cause::Firewall => "Open that port: see docs/operate/firewalls.md.".to_owned(),
+            Cause::Firewall => "Open that port, as docs/operate/firewalls.md says. Or correct its --ip and --advertise_ip.".to_owned(),
             Cause::Stopped => format!(
                 "Run `systemctl start {unit}` there. If it ends again, `journalctl -u {unit}` says why. If it was \
                  running, a firewall rejects the connection."
@@ -167,9 +169,11 @@ impl Cause {
             Self::MachineAway => {
                 "The machine is off, or all its ports are blocked, which can't be told apart from here"
             }
-            Self::WrongClock => "The clock is far off, so certificates fail",
+            Self::WrongClock => "The clock is far off, which makes certificates fail",
             Self::CutOff => "Cut off from the servers, although it responds here",
-            Self::Firewall => "A firewall blocks its port, since its machine is up",
+            Self::Firewall => {
+                "A firewall probably blocks the port, since the machine answers on others"
+            }
             Self::Stopped => "Stopped, since nothing listens on its port",
             Self::Frozen => {
                 "Frozen or overloaded, since it accepts connections and doesn't respond"
@@ -179,7 +183,7 @@ impl Cause {
     }
 }
 
-/// Returns a finding for each cause and kind of daemon. A cause that affects a whole machine hides its other outages.
+/// Returns a finding for each cause and kind of daemon. A cause that affects a whole machine hides the outages that follow from it.
 pub(super) fn findings(outages: &[Outage]) -> Vec<Finding> {
     let mut of_machines = BTreeMap::new();
     for outage in outages.iter().filter(|it| it.is_of_machine()) {
@@ -190,6 +194,7 @@ pub(super) fn findings(outages: &[Outage]) -> Vec<Finding> {
         let shown = of_machines
             .get(outage.suspect.host())
             .copied()
+            .filter(|_| !matches!(outage.cause, Cause::Stopped | Cause::Frozen))
             .unwrap_or(outage);
         let group = groups
             .entry((shown.cause, shown.suspect.service.name()))

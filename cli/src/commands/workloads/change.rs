@@ -64,7 +64,7 @@ pub(crate) struct Rollback {
     #[arg(value_parser = whole)]
     pub(super) name: Name,
     /// The number or the time of a version that `mesos history NAME` lists. By default the latest one that has not
-    /// failed, and differs in more than the number of instances. That number stays, and a disabled job stays disabled.
+    /// failed, and differs in more than the number of instances. The instance count is kept, and a disabled job stays disabled.
     #[arg(id = "to", value_name = "VERSION", value_parser = parse_version)]
     version: Option<String>,
     #[command(flatten)]

@@ -128,7 +128,7 @@ impl Deploy {
             sources
                 .concealed_keys()
                 .into_iter()
-                .flat_map(|key| ["&conceal=", key]),
+                .map(|key| format!("&conceal={key}")),
         );
         let result = scheduler
             .call(Method::POST, &path, definitions.to_string().into())
@@ -150,7 +150,7 @@ impl Deploy {
             (body.path.iter()).map(|it| sources.describe(it, &format!("is refused: {error}"))),
         );
         if lines.is_empty() {
-            return Ok(result?);
+            return Err(sources.hide_values(&error.to_string()).into());
         }
         let cause = too_old(scheduler)
             .await
@@ -222,7 +222,7 @@ impl Deploy {
     }
 }
 
-/// Returns a sentence if the scheduler has an earlier release than this command, which has found no mistake.
+/// Returns a hint if the scheduler is older than this command, whose own validation has passed.
 async fn too_old(scheduler: &Scheduler<'_>) -> Option<String> {
     let client = scheduler.cluster.client_for_strangers();
     let theirs = release::ask(client, &scheduler.address()?).await?;

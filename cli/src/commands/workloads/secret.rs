@@ -29,6 +29,7 @@ pub(crate) struct Secret {
 #[derive(Debug, Subcommand)]
 enum Action {
     /// Lists the names of the secrets. That is the default.
+    #[command(alias = "ls")]
     List(Format),
     /// Sets a secret to the standard input. A single line loses its line end.
     #[command(alias = "add")]
@@ -58,7 +59,9 @@ impl Secret {
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
         match &self.action {
             None => list(scheduler, self.format).await,
-            Some(Action::List(format)) => list(scheduler, *format).await,
+            Some(Action::List(format)) => {
+                list(scheduler, if format.json { *format } else { self.format }).await
+            }
             Some(Action::Set {
                 name,
                 restart,

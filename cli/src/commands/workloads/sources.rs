@@ -279,11 +279,23 @@ impl Sources {
             .map_err(|all| refuse(all.iter().map(|it| self.describe(&it.path, &it.message))))
     }
 
-    /// Returns the keys whose values the scheduler must not show unasked.
-    pub(super) fn concealed_keys(&self) -> BTreeSet<&str> {
+    /// Returns the values of the parameter `conceal`: the keys whose values the scheduler must not show unasked.
+    pub(super) fn concealed_keys(&self) -> BTreeSet<String> {
+        let Places::Compose(origins) = &self.places else {
+            return BTreeSet::new();
+        };
+        let own = origins
+            .keys_with_variables()
+            .map(|(index, key)| format!("{index}.{key}"));
+        // These also get values from `env_file`, from the environment, and from `configs` and mounted files.
+        own.chain(["env", "files"].map(str::to_owned)).collect()
+    }
+
+    /// Returns a refusal that has no path, without the values of variables.
+    pub(super) fn hide_values(&self, message: &str) -> String {
         match &self.places {
-            Places::Files { .. } => BTreeSet::new(),
-            Places::Compose(origins) => origins.keys_with_variables(),
+            Places::Files { .. } => message.to_owned(),
+            Places::Compose(origins) => origins.hide_values(message),
         }
     }
 

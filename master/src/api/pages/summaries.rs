@@ -24,6 +24,8 @@ use super::lists::{framework_row, label};
 const MAX_FRAMEWORKS: usize = 4;
 /// Maximum time that a page waits for them.
 const TIMEOUT: Duration = Duration::from_secs(1);
+/// The only path that is asked with a login.
+const SCHEDULER_PATH: &str = "/summary";
 /// Maximum size of a summary.
 const MAX_SUMMARY_BYTES: usize = 256 << 10;
 
@@ -35,7 +37,9 @@ pub(super) async fn all(snapshot: &Snapshot, node: &Node, request: &Request) -> 
     let offered = frameworks.filter(|it| it.is_connected()).filter_map(|it| {
         let (endpoint, row) = (endpoint(it)?, framework_row(snapshot, it));
         let url = row.link()?.trim_end_matches('/').to_owned();
-        let login = login.clone().filter(|_| is_scheduler(it.info()));
+        let login = login
+            .clone()
+            .filter(|_| is_scheduler(it.info()) && endpoint.path() == SCHEDULER_PATH);
         Some((
             row.name,
             url,

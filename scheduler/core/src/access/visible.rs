@@ -67,10 +67,13 @@ impl Rights {
     /// Takes the names of the workloads that the client may not see out of a refusal's text, in which they have quotes.
     /// Those in its `request` stay, since hiding only the existing ones would tell which exist.
     pub fn hide_names(&self, text: &str, state: &State, request: &str) -> String {
+        let words = request.split(['"', '\'', ' ', '\n', ',', '[', ']']);
         let is_hidden = |name: &Name| {
             state.workloads.contains_key(name)
                 && !self.may_view(name)
-                && !request.contains(name.as_str())
+                && words
+                    .clone()
+                    .all(|it| it.trim_matches('/') != name.as_str())
         };
         let names = text.split('\'').filter_map(|it| it.parse().ok());
         names.filter(is_hidden).fold(text.to_owned(), |text, name| {

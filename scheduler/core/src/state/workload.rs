@@ -333,7 +333,7 @@ pub struct Counts {
 
 impl Workload {
     /// Iterates over the versions with their numbers, the oldest first. Those without a stored one count back from the
-    /// first that has one, so no number changes when the oldest are dropped.
+    /// first that has one, so they keep theirs when older ones are dropped.
     pub fn numbered_versions(&self) -> impl Iterator<Item = (u32, Version)> {
         let mut indexed = (0..).zip(self.revisions.values());
         let first = indexed.find_map(|(index, it)| Some(it.number?.saturating_sub(index)));

@@ -275,7 +275,10 @@ pub(super) fn advice(
         Obstacle::VolumesApart(..) => Remedy::MoveVolumes,
         Obstacle::CopyUnchecked(_) => Remedy::OpenPort,
         Obstacle::AgentDeactivated(_) => Remedy::Reactivate,
-        _ => Remedy::Abandon,
+        Obstacle::AgentAway(_) | Obstacle::VolumeMissing(_) | Obstacle::CopyReplaced(_) => {
+            Remedy::Abandon
+        }
+        _ => return None,
     };
     Some((remedy, word_advice(workload, state, obstacle)?))
 }

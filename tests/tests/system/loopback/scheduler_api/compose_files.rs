@@ -182,7 +182,13 @@ services:
     labels: {owner: $A}
     env_file: db.env
     healthcheck: {test: check $A}
-    deploy: {replicas: 0}";
+    configs: [settings]
+    deploy: {replicas: 0}
+  plain:
+    image: plain
+    command: [serve]
+    deploy: {replicas: 0}
+configs: {settings: {content: password=$A}}";
     fs::write(folder.path().join("compose.yaml"), project).unwrap();
     let mut told = String::new();
     for value in ["hunter2", "hunter3"] {
@@ -220,6 +226,7 @@ services:
         told.contains("env.A: changed") && !told.contains("hunter"),
         "{told}"
     );
+    assert_has(&site.mesos(0, "status shop/plain", ""), "plain: serve");
     assert_has(&site.mesos(0, "show shop/db --json", ""), "hunter2");
     assert_has(
         &http::get(site.address, "/ui/shop/db?version=2&reveal=true").text(),

@@ -139,7 +139,7 @@ fn a_single_server_is_set_up_and_follows_its_new_address() {
     assert_refused(server, "mesos status", "`mesos init` creates one");
     assert_refused(
         server,
-        "script -qec 'mesos run true' /dev/null",
+        "script -qec 'exec mesos run true' /dev/null",
         "`mesos init` creates one",
     );
     server.run("mesos init --servers 10.0.0.1");
