@@ -150,7 +150,7 @@ enum Command {
     Registry(registry::Registry),
     /// Writes a backup of the cluster, without its volumes. Runs on a server.
     Backup(setup::commands::Backup),
-    /// Creates a closed cluster, with this machine as its first server.
+    /// Creates a secured cluster, with this machine as its first server.
     Init(setup::commands::Init),
     /// Adds this machine to a cluster, as a server or as an agent.
     Join(setup::commands::Join),
@@ -310,6 +310,11 @@ async fn run(master: &str, mut command: Command) -> Result<(), Box<dyn Error>> {
     let name: Option<&mut dyn own_team::Relative> = match &mut command {
         Command::Workloads(command) => command.name_mut(),
         Command::Logs(command) => Some(&mut command.task.task),
+        Command::Inspect(command) => Some(&mut command.task.task),
+        Command::Attach(command) => Some(&mut command.task.task),
+        Command::Ps(lists::Tasks {
+            name: Some(name), ..
+        }) => Some(name),
         Command::Why(command) => Some(&mut command.name),
         _ => None,
     };

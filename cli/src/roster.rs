@@ -7,7 +7,7 @@ use std::time::Duration;
 use client::{gateway, settings};
 use futures_util::future::join_all;
 use setup::Secret;
-use setup::api::{credentials, operate_as, operate_at};
+use setup::api::{CallError, credentials, operate_as, operate_at};
 use setup::protocol::{ListedMachine, Listing, MachineState, Request};
 use tokio::time::{Instant, sleep};
 
@@ -41,6 +41,17 @@ impl Views {
             )
             .await,
         )
+    }
+
+    /// Returns whether a server has refused the list, as it does for a team's member.
+    pub(crate) fn are_refused(&self) -> bool {
+        let mut errors = self.0.iter().filter_map(|(_, view)| view.as_ref().err());
+        errors.any(|it| {
+            matches!(
+                it.downcast_ref(),
+                Some(CallError::Refused { status: 403, .. })
+            )
+        })
     }
 
     /// Returns the view of a server in the majority, if any answers. Earlier releases don't tell theirs, so the server

@@ -26,7 +26,24 @@ pub(crate) fn did_you_mean<'a>(typed: &str, known: impl IntoIterator<Item = &'a 
 /// Returns the advice for a command of Docker, Kubernetes or Nomad, on a line of its own.
 pub(crate) fn instead_of(command: &str) -> Option<String> {
     let advice = match command {
-        "apply" | "up" | "create" => "`mesos deploy FILE` starts services and jobs.",
+        "apply" | "up" | "create" | "compose" => {
+            "`mesos deploy FILE` starts services and jobs, also from a Compose file."
+        }
+        "plan" | "validate" | "diff" => {
+            "`mesos deploy --dry-run FILE` checks a file, and shows what would change."
+        }
+        "rollout" => {
+            "`mesos rollback NAME` undoes a change, and `mesos history NAME` lists the versions."
+        }
+        "alloc" => "`mesos ps` lists tasks, and `mesos logs NAME` prints their output.",
+        "events" => {
+            "`mesos history NAME` lists the changes, and `mesos why NAME` explains a failure."
+        }
+        "stats" => "`mesos top` shows the use of resources.",
+        "version" => "`mesos --version` prints the version.",
+        "whoami" | "logout" => {
+            "`mesos login` lists your logins, and `mesos login --remove=NAME` forgets one."
+        }
         "list" | "ls" | "get" => "`mesos status` lists services and jobs, and `mesos ps` tasks.",
         "describe" => "`mesos why NAME` explains a service, job or task.",
         "down" => {

@@ -9,7 +9,7 @@ mod facts;
 mod full_disks;
 mod machines;
 mod outages;
-mod own_address;
+mod own_machine;
 mod probe;
 mod schedulers;
 mod suspects;
@@ -20,8 +20,8 @@ use std::fmt::Write as _;
 
 use clap::Args;
 use client::cluster::{Cluster, ClusterError};
+use client::settings;
 use serde::Serialize;
-use setup::api::CallError;
 
 use self::facts::Facts;
 use crate::output::hints::polish;
@@ -72,6 +72,11 @@ impl Doctor {
             ) => return Err(error.into()),
             Err(error) => error,
         };
+        if settings::is_unconfigured() {
+            return Err(error.into());
+        } else if let Some(finding) = own_machine::wrong_clock().await {
+            return self.conclude(&[finding]);
+        }
         let (ensemble, disks, outages) = tokio::join!(
             zookeeper::ask_locator(locator),
             full_disks::ask(cluster),
@@ -81,15 +86,22 @@ impl Doctor {
         findings.extend(machines::without_majority(&views));
         findings.extend(ensemble.iter().flat_map(checks::without_master));
         findings.extend(checks::nearly_full(&disks));
+        findings.extend(machines::behind_gateway(&views));
         if !findings.is_empty() {
             self.print(&findings)?;
         }
-        Err(error.into())
+        // After the reason, the error would advise this very command.
+        let text = error.to_string();
+        let reason = text
+            .lines()
+            .next()
+            .filter(|_| cluster.is_from_init() && !findings.is_empty());
+        Err(reason.unwrap_or(&text).into())
     }
 
     /// Checks this machine. Fails if it has lost its address, which would distort all other findings.
     pub(crate) fn check_own_machine(&self) -> Result<(), Box<dyn Error>> {
-        own_address::check().map_or(Ok(()), |it| self.conclude(&[it]))
+        own_machine::lost_address().map_or(Ok(()), |it| self.conclude(&[it]))
     }
 
     fn conclude(&self, findings: &[Finding]) -> Result<(), Box<dyn Error>> {
@@ -111,13 +123,7 @@ impl Doctor {
 
 /// Runs the checks for which the user's login suffices. The causes of outages come first.
 async fn findings(mut facts: Facts, views: &Views) -> Vec<Finding> {
-    let mut errors = views.0.iter().filter_map(|(_, view)| view.as_ref().err());
-    if errors.any(|it| {
-        matches!(
-            it.downcast_ref(),
-            Some(CallError::Refused { status: 403, .. })
-        )
-    }) {
+    if views.are_refused() {
         return checks::for_member(&facts);
     }
     let outages = contact::examine(suspects::of(&facts, views)).await;

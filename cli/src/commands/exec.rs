@@ -61,7 +61,7 @@ pub(crate) struct Exec {
 #[derive(Debug, Args)]
 pub(crate) struct Attach {
     #[command(flatten)]
-    task: TaskArguments,
+    pub(super) task: TaskArguments,
 }
 
 impl Exec {

@@ -47,8 +47,28 @@ pub(super) fn translate(
                 "`watch mesos status` repeats the list, and `mesos top --watch` the use of resources.",
             );
         }
-        [noun] | [noun, "list" | "ls" | "status"] if !has_file && ours(noun).is_some() => {
-            own = ours(noun).into_iter().map(OsString::from).collect();
+        ["job", "run" | "plan", ..] => {
+            return Err(
+                "`mesos deploy FILE` starts services and jobs, and with --dry-run shows the changes.",
+            );
+        }
+        ["scale", ref rest @ ..] if rest.iter().any(|it| it.starts_with("--replicas")) => {
+            return Err("Write `mesos scale NAME COUNT`.");
+        }
+        ["status" | "ps", ref flags @ ..] if flags.contains(&"-o") => {
+            return Err("`--json` prints JSON.");
+        }
+        // The programs `mesos-services` and `mesos-jobs` have flags of their own, but neither these words nor `--json`.
+        [noun, "list" | "ls" | "status", ..] | [noun] | [noun, "--json"]
+            if !has_file && ours(noun).is_some() =>
+        {
+            let length = if texts.get(1).is_some_and(|it| *it != "--json") {
+                2
+            } else {
+                1
+            };
+            let command = ours(noun).map(OsString::from);
+            own.splice(..length, command);
         }
         [noun, word, ..]
             if is_list(&word) && mesos.find_subcommand(noun).is_some_and(lists_alone) =>

@@ -35,7 +35,7 @@ const GRAPH_WIDTH: usize = 36;
 #[command(mut_arg("task", |it| it.help("The name or ID of a task, service, job, instance or agent")))]
 pub(crate) struct Inspect {
     #[command(flatten)]
-    task: TaskArguments,
+    pub(super) task: TaskArguments,
     /// Prints JSON, in the form of the operator API.
     #[arg(long)]
     json: bool,

@@ -44,7 +44,7 @@ pub(crate) struct Json {
 #[derive(Debug, Args)]
 pub(crate) struct Tasks {
     /// Only tasks of this service, job, instance, group or batch, or with this name.
-    name: Option<String>,
+    pub(super) name: Option<String>,
     /// Includes tasks that have ended.
     #[arg(short, long)]
     all: bool,

@@ -388,7 +388,13 @@ async fn add(
     }
     let is_new = !listing.teams.contains_key(team);
     if is_new {
-        let user = user(team);
+        let (user, alike) = (
+            user(team),
+            did_you_mean(team, listing.teams.keys().map(String::as_str)),
+        );
+        if !alike.is_empty() {
+            note(&format!("Made the new team {team}.{alike}"));
+        }
         print_text(&format!(
             "Services and jobs named {team}/… belong to this team, and run as {user}.\n"
         ))?;
@@ -470,7 +476,7 @@ async fn await_daemons(team: &str, login: String) -> Result<(), Box<dyn Error>> 
     };
     timeout(RELOAD_TIMEOUT, has_role).await.map_err(|_| {
         "The team is stored, but the master or the scheduler doesn't know it yet. See `mesos doctor`, and then repeat \
-         this command. A cluster from a release without teams needs the steps in docs/operate/upgrading.md."
+         this command."
             .into()
     })
 }

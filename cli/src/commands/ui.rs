@@ -18,7 +18,7 @@ use crate::scheduler::Scheduler;
 /// Opens the web UI.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "For a cluster from `mesos init`, it serves the pages on loopback until Ctrl-C. They need no password \
+    after_help = "For a cluster from `mesos init`, it serves the web UI on loopback until Ctrl-C. That needs no password \
     and no certificate there, and only programs of your own Unix user are admitted."
 )]
 pub(crate) struct Ui {
@@ -39,7 +39,7 @@ impl Ui {
         }
         let node = setup::commands::serve_pages(self.port).await?;
         self.open(&format!("http://{}/", node.address()))?;
-        note("The pages are there until Ctrl-C.");
+        note("The web UI is there until Ctrl-C.");
         daemon::interrupted().await;
         Ok(())
     }

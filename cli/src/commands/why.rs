@@ -22,6 +22,7 @@ use crate::find::{self, TaskArguments};
 use crate::output::{note, print_text};
 use crate::scheduler::by_name::{self, Named, Selected};
 use crate::scheduler::owners::Owners;
+use crate::scheduler::{Scheduler, SchedulerError, Workloads as _};
 use crate::suggest::did_you_mean;
 
 /// Maximum number of tasks that are explained for one name.
@@ -93,6 +94,14 @@ impl Why {
         match find::task(&tasks, &self.name) {
             Ok(task) => explain_task(cluster, task).await,
             Err(find::FindError::None { .. }) => {
+                // The scheduler remembers a service that it has removed after its first deployment.
+                if let Ok(name) = self.name.parse()
+                    && let Err(error @ SchedulerError::Refused { body, .. }) =
+                        &Scheduler::optional(cluster).status(&name).await
+                    && body.workload.is_some()
+                {
+                    return Ok(format!("{error}\n"));
+                }
                 let framework = find::framework(&frameworks, &self.name);
                 let framework = framework.map_err(|error| match error {
                     find::FindError::None { name, .. } => {

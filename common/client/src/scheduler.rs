@@ -61,7 +61,7 @@ pub enum SchedulerError {
     #[error("The scheduler's address is invalid: {0}")]
     Address(#[from] EndpointError),
     /// There is no response.
-    #[error("The scheduler does not answer: {0}")]
+    #[error("The scheduler does not answer: {0}. See `mesos doctor`")]
     Unreachable(#[from] FetchError),
     /// The scheduler at this URL refuses the login.
     #[error(

@@ -59,11 +59,14 @@ impl Call<'_> {
             return self.parameter("version");
         };
         let mut versions = workload.numbered_versions();
-        let name = &workload.name;
+        let (name, latest) = (
+            &workload.name,
+            workload.numbered_versions().last().map_or(0, |it| it.0),
+        );
         let unknown = || {
             Error::new(
                 404,
-                format!("'{name}' has no version {number}. `mesos history {name}` lists them"),
+                format!("'{name}' has no version {number}. The latest is {latest}"),
             )
         };
         Ok(Some(

@@ -54,6 +54,13 @@ impl Error {
         Self { code, ..self }
     }
 
+    pub(crate) fn about(self, workload: &Name) -> Self {
+        Self {
+            workload: Some(workload.clone()),
+            ..self
+        }
+    }
+
     /// Changes all its sentences.
     pub(crate) fn reword(&mut self, change: impl Fn(&str) -> String) {
         let details = self.details.iter_mut().map(|it| &mut it.message);

@@ -4,7 +4,7 @@ use model::AgentId;
 use runtime::http::Response;
 use scheduler_core::request::{Adoption, Change, Expect, Request};
 use scheduler_core::spec::{Count, Service};
-use scheduler_core::state::{Owner, State, VolumeName, Workload};
+use scheduler_core::state::{Outcome, Owner, State, VolumeName, Workload};
 use scheduler_core::{Name, Timestamp, Version, join_arguments};
 use scheduler_formats::status::{
     DeploymentStatus, Edit, Evacuation, InstanceAddresses, OneOff, Receipt, RunInputs, Status,
@@ -138,6 +138,7 @@ pub(crate) fn find<'a>(state: &'a State, path: &[&str]) -> Result<&'a Workload, 
             None if state.volumes.keys().any(is_volume) => {
                 Some(". It is a volume: see `mesos volumes`".to_owned())
             }
+            None if let Some(error) = failed_start(state, &name) => return error,
             None => {
                 let known = || state.workloads.keys();
                 let meant =
@@ -149,6 +150,26 @@ pub(crate) fn find<'a>(state: &'a State, path: &[&str]) -> Result<&'a Workload, 
         Error::new(404, format!("No service or job is called '{name}'{advice}"))
     };
     Ok(state.workloads.get(&name).ok_or_else(unknown)?)
+}
+
+/// Returns the error for a name that is unknown because the deployment which created it has failed, and was undone.
+fn failed_start(state: &State, name: &Name) -> Option<Error> {
+    state.past_deployments.iter().rev().find_map(|deployment| {
+        let Some((_, Outcome::Failed { reason, .. })) = &deployment.end else {
+            return None;
+        };
+        let mut created = deployment
+            .actions()
+            .filter(|it| it.before.is_none())
+            .map(|it| &it.name);
+        let lost = created
+            .find(|it| it.is_within(name) || below_a_team(name, [*it].into_iter()).is_some());
+        let lost = lost.filter(|it| !state.workloads.contains_key(*it))?;
+        let message = format!(
+            "'{lost}' was removed again, because its first deployment has failed: {reason}"
+        );
+        Some(Error::new(404, message).about(lost))
+    })
 }
 
 /// Returns the workload or group that has this name below a top-level group, as a member's Compose project has.

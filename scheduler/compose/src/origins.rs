@@ -1,6 +1,6 @@
 //! Maps a path in the short form to its file, line and key in the Compose files.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use crate::node::Place;
 

@@ -54,7 +54,9 @@ pub(super) fn check_first_word(words: &[String]) -> Result<(), String> {
         return Ok(());
     };
     let advice = match first.get(..2) {
-        Some("-d") => "To leave the commands to the cluster, give --detach",
+        Some("-d") => {
+            "For a container that keeps running, use `mesos deploy`. To leave commands to the cluster, give --detach"
+        }
         Some("-e") => "For a variable, give --env=NAME=VALUE",
         Some("-j" | "-P") => "For a limit, give --at-most=N",
         _ => "Flags begin with two dashes; see --help",

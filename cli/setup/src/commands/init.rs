@@ -14,14 +14,14 @@ use crate::api::Servers;
 use crate::authority::{Authority, DAY, Member};
 use crate::cluster::Cluster;
 use crate::machine::Machine;
-use crate::protocol::{Call, PORT, Request};
+use crate::protocol::{Call, Request};
 use crate::roster::{ADMIN, Roster};
 use crate::services::Service;
 use crate::token::TokenKind;
 use crate::{Result, checks, defaults, list, now, parse_name, store};
 use membership::is_due;
 
-/// Creates a closed cluster, with this machine as its first server.
+/// Creates a secured cluster, with this machine as its first server.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example: mesos init --servers 10.0.0.1,10.0.0.2,10.0.0.3\n\n\
@@ -203,12 +203,10 @@ impl Init {
             "\nOn your own computer:\n{}",
             command(TokenKind::Admin).await
         ));
-        say(&format!(
+        say(
             "\nKeep these tokens secret. They are valid for a day, and `mesos tokens add` makes new ones.\n\
-             The pages are at https://{}:{PORT}/, and `mesos logins show admin` prints their password. \
-             First import `mesos authority show` into the browser.",
-            machine.address
-        ));
+             After `mesos login`, `mesos ui` opens the web UI.",
+        );
     }
 }
 

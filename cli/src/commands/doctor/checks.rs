@@ -96,7 +96,29 @@ pub(super) fn for_member(facts: &Facts) -> Vec<Finding> {
     let mut findings = [agents, clocks, versions, schedulers]
         .map(|check| check(facts))
         .concat();
-    for finding in findings.iter_mut().filter(|it| !it.advice.is_empty()) {
+    let mut own = Check::new("schedulers");
+    let silent = daemons_with(facts, |it| {
+        it.answer
+            .clone()
+            .err()
+            .filter(|_| it.kind == Kind::Scheduler)
+    });
+    own.report(Level::Fail, "No response from here", &silent, SEE_OUTAGES);
+    if facts.frameworks == 0 && facts.absent_schedulers.is_empty() {
+        own.add(
+            Level::Fail,
+            "The master shows you none. You may be in no team yet",
+            SEE_OUTAGES,
+        );
+    }
+    if !own.findings.is_empty() {
+        findings.retain(|it| it.check != own.name || it.level != Level::Ok);
+    }
+    findings.extend(own.findings);
+    for finding in findings
+        .iter_mut()
+        .filter(|it| !it.advice.is_empty() && it.check != "clocks")
+    {
         "Tell an administrator.".clone_into(&mut finding.advice);
     }
     let mut others = Check::new("others");
@@ -131,7 +153,7 @@ fn schedulers(facts: &Facts) -> Vec<Finding> {
         Level::Fail,
         "Not connected, so no instance is replaced and no job starts",
         &facts.absent_schedulers,
-        "Start mesos-scheduler, and read its log. Its tasks run on until its --failover_timeout ends.",
+        "Run `systemctl start mesos-scheduler` on the servers, and read its log. Its tasks run on until its --failover_timeout ends.",
     );
     check.report(
         Level::Fail,

@@ -12,6 +12,7 @@ use runtime::tls::Tls;
 use runtime::{Node, World};
 use setup::protocol;
 use tokio::net::{TcpStream, lookup_host};
+use tokio::time::error::Elapsed;
 use tokio::time::timeout;
 
 use super::outages::{Contact, Evidence, Outage};
@@ -31,13 +32,7 @@ const WITNESS_PORTS: [u16; 3] = [settings::MASTER_PORT, protocol::AGENT_PORT, pr
 /// Finds the cause for each suspect that has one. Behind a gateway, no port can be probed.
 pub(super) async fn examine(suspects: Vec<Suspect>) -> Vec<Outage> {
     let count = gateway::selected().map_or(MAX_PROBED, |_| 0);
-    // A wrong clock makes certificates fail, and must still be read. These requests have no login.
-    let unverified = settings::selected().and_then(|_| Tls::client(None).ok());
-    let client = Client::new(
-        unverified.map_or_else(|| Node::offline(World::Real), Node::offline_with),
-        None,
-    );
-    let probes = suspects.iter().take(count).map(|it| gather(it, &client));
+    let probes = suspects.iter().take(count).map(gather);
     let mut evidence = join_all(probes).await.into_iter();
     suspects
         .into_iter()
@@ -46,7 +41,7 @@ pub(super) async fn examine(suspects: Vec<Suspect>) -> Vec<Outage> {
 }
 
 /// Returns `None` if the suspect's host name doesn't resolve here.
-async fn gather(suspect: &Suspect, client: &Client) -> Option<Evidence> {
+async fn gather(suspect: &Suspect) -> Option<Evidence> {
     timeout(PROBE_TIMEOUT, lookup_host(&suspect.address))
         .await
         .ok()?
@@ -54,7 +49,7 @@ async fn gather(suspect: &Suspect, client: &Client) -> Option<Evidence> {
         .next()?;
     let others = WITNESS_PORTS.map(|port| format!("{}:{port}", suspect.host()));
     let (contact, others) = tokio::join!(
-        request(&suspect.address, client),
+        request(&suspect.address),
         join_all(others.iter().map(|it| connect(it)))
     );
     Some(Evidence {
@@ -71,20 +66,28 @@ async fn connect(address: &str) -> Result<(), Contact> {
     }
 }
 
-async fn request(address: &str, client: &Client) -> Contact {
+async fn request(address: &str) -> Contact {
     if let Err(contact) = connect(address).await {
         return contact;
     }
-    let clock = async {
-        let (endpoint, sent) = (Endpoint::at(address, "/version").ok()?, now());
-        let response = client
+    clock_offset(address)
+        .await
+        .map_or(Contact::Mute, Contact::Responds)
+}
+
+/// Returns the seconds by which a daemon's clock is ahead, if it tells them. Fails if it doesn't react in time.
+pub(super) async fn clock_offset(address: &str) -> Result<Option<f64>, Elapsed> {
+    // A wrong clock makes certificates fail, and must still be read. So the request has no login, and passes no gateway.
+    let unverified = settings::selected().and_then(|_| Tls::client(None).ok());
+    let node = unverified.map_or_else(|| Node::offline(World::Real), Node::offline_with);
+    let offset = async {
+        let (endpoint, sent) = (Endpoint::at(address, "/version").ok()?.direct(), now());
+        // ZooKeeper ends the handshake at once, which is a sign of life, too.
+        let response = Client::new(node, None)
             .request(Method::GET, &endpoint, Bytes::new())
             .await
             .ok()?;
         probe::clock(response.headers(), sent, now()).map(|(least, _)| least)
     };
-    // ZooKeeper ends the handshake at once, which is a sign of life, too.
-    timeout(PROBE_TIMEOUT, clock)
-        .await
-        .map_or(Contact::Mute, Contact::Responds)
+    timeout(PROBE_TIMEOUT, offset).await
 }

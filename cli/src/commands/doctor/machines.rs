@@ -117,3 +117,17 @@ pub(super) fn without_majority(views: &Views) -> Option<Finding> {
         advice: advice.to_owned(),
     })
 }
+
+/// Returns a finding if the user's gateway works, although no master answers through it.
+pub(super) fn behind_gateway(views: &Views) -> Option<Finding> {
+    let gateway = gateway::selected().filter(|_| views.are_refused() || views.best().is_some())?;
+    Some(Finding {
+        check: "outages",
+        level: Level::Fail,
+        text: format!(
+            "The gateway {} answers, and no master behind it leads. The cause can't be told from here",
+            gateway.authority()
+        ),
+        advice: "An administrator can run `mesos doctor` as root on a server.".to_owned(),
+    })
+}

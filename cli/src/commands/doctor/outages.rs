@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use client::settings;
 use membership::services::Service;
 use membership::zookeeper::DATA_DIR;
 use webui::format::ago;
@@ -12,7 +13,7 @@ use crate::output::hints::quote;
 use crate::output::some_of;
 
 /// Difference between two clocks from which it counts as the cause of an outage. Certificates are backdated by as much.
-const MAX_CLOCK_OFFSET_SECS: f64 = 3600.0;
+pub(super) const MAX_CLOCK_OFFSET_SECS: f64 = 3600.0;
 
 /// The reaction of a port to a connection and a request.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -43,6 +44,7 @@ enum Cause {
     Firewall,
     Stopped,
     Frozen,
+    Left,
     Unknown,
 }
 
@@ -59,11 +61,13 @@ impl Outage {
     /// Judges a suspect, which may not have been probed. Returns `None` if nothing is wrong with it.
     pub(super) fn of(suspect: Suspect, evidence: Option<Evidence>) -> Option<Self> {
         use Symptom::{
-            LostAgent, LostServer, NoLeader, NoResponse, NoResponseOnlyHere, NotServing,
+            FormerAgent, LostAgent, LostServer, NoLeader, NoResponse, NoResponseOnlyHere,
+            NotServing,
         };
         let is_machine_up = suspect.is_machine_heard || evidence.is_some_and(|it| it.is_machine_up);
         let mut remark = None;
         let cause = match (evidence.map(|it| it.contact), &suspect.symptom) {
+            (_, FormerAgent(_)) => Cause::Left,
             (Some(Contact::Responds(Some(offset))), _) if offset.abs() > MAX_CLOCK_OFFSET_SECS => {
                 let direction = if offset > 0.0 { "ahead of" } else { "behind" };
                 remark = Some(format!("{} {direction} this machine's", ago(offset.abs())));
@@ -135,29 +139,33 @@ impl Outage {
                      from the healthy servers."
                 )
             }
+            Symptom::FormerAgent(name) => format!(
+                " Then `mesos drain --gone {}` removes the former agent.",
+                quote(name)
+            ),
             _ => String::new(),
         };
         let first = match self.cause {
             Cause::MachineAway => "Check its power and its network. Its daemons return by themselves. If its IP address \
                  has changed, run `mesos doctor` on that machine."
                 .to_owned(),
-            Cause::WrongClock => "Correct the wrong clock, which is this machine's if all servers are named. Run chrony or \
-                 systemd-timesyncd everywhere. The daemons recover by themselves."
+            Cause::WrongClock => "Correct the wrong clock, and run chrony or systemd-timesyncd \
+                 everywhere. The daemons recover by themselves."
                 .to_owned(),
             Cause::CutOff => format!(
                 "Unless it has just started, look for a firewall or a broken network between it and the servers: see \
                  docs/operate/firewalls.md. `journalctl -u {unit}` there names what it can't reach."
             ),
+            Cause::Firewall if settings::selected().is_some() => "Open that port, as docs/operate/firewalls.md says. If only port 5055 should be open to you, run `mesos login --via=ADDRESS`.".to_owned(),
             Cause::Firewall => "Open that port, as docs/operate/firewalls.md says. Or correct its --ip and --advertise_ip.".to_owned(),
+            Cause::Left => "Wait until its services run again: they follow their volumes to a new address.".to_owned(),
             Cause::Stopped => format!(
                 "Run `systemctl start {unit}` there. If it ends again, `journalctl -u {unit}` says why. If it was \
                  running, a firewall rejects the connection."
             ),
             Cause::Frozen => format!("Run `systemctl restart {unit}` there. Tasks keep running."),
-            Cause::Unknown => format!(
-                "Run `mesos doctor` on a server, and read `journalctl -u {unit}` on that machine. With TLS that you have \
-                 set up by hand, this command needs LIBPROCESS_SSL_ENABLED."
-            ),
+            Cause::Unknown if settings::selected().is_some() => format!("Run `mesos doctor` on a server, and read `journalctl -u {unit}` on that machine."),
+            Cause::Unknown => format!("Read the log of {unit} there. With TLS, this command needs LIBPROCESS_SSL_ENABLED, too."),
         };
         first + &last_resort
     }
@@ -177,6 +185,9 @@ impl Cause {
             Self::Stopped => "Stopped, since nothing listens on its port",
             Self::Frozen => {
                 "Frozen or overloaded, since it accepts connections and doesn't respond"
+            }
+            Self::Left => {
+                "The machine has left the cluster, or has joined again with another address"
             }
             Self::Unknown => "Out of order, and the cause can't be told from here",
         }

@@ -39,6 +39,8 @@ pub(super) enum Symptom {
     NoResponseOnlyHere(String),
     /// The master has lost the agent that commands know by this name.
     LostAgent(String),
+    /// The same, for an agent whose address the roster no longer has.
+    FormerAgent(String),
     /// The other servers don't reach it.
     LostServer,
     /// The leading master finds that this ZooKeeper doesn't serve, while most do.
@@ -110,19 +112,22 @@ fn silent_daemon(daemon: &Daemon) -> Option<Suspect> {
 }
 
 fn lost_agent(agent: &MissingAgent, views: &Views) -> Option<Suspect> {
-    let (address, symptom) = (
-        agent.address?,
-        Symptom::LostAgent(name_of(agent).to_owned()),
-    );
+    let (address, name) = (agent.address?, name_of(agent).to_owned());
+    let listing = views.best().filter(|it| !it.is_from_minority);
+    let machine = listing.map(|it| it.machines.iter().find(|it| it.address == address.ip()));
+    let symptom = match machine {
+        Some(None) => Symptom::FormerAgent(name),
+        _ => Symptom::LostAgent(name),
+    };
     // The other states are normal during a restart.
     let level = if agent.state == Absence::Unreachable {
         Level::Fail
     } else {
         Level::Warn
     };
-    let mut machines = views.best().into_iter().flat_map(|it| &it.machines);
-    let is_reporting =
-        machines.any(|it| it.address == address.ip() && it.state == MachineState::Current);
+    let is_reporting = machine
+        .flatten()
+        .is_some_and(|it| it.state == MachineState::Current);
     Some(Suspect {
         name: format!("agent {}", label_of_missing(agent)),
         is_machine_heard: is_reporting

@@ -60,7 +60,7 @@ pub(crate) struct Promote {
 
 #[derive(Debug, Args)]
 pub(crate) struct Rollback {
-    /// The service or job, or a group, whose members' last deployed change is then undone.
+    /// The service or job, or a group, whose last deployed change is then undone.
     #[arg(value_parser = whole)]
     pub(super) name: Name,
     /// The number or the time of a version that `mesos history NAME` lists. By default the latest one that has not

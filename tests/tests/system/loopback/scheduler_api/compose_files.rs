@@ -232,7 +232,10 @@ configs: {settings: {content: password=$A}}";
         &http::get(site.address, "/ui/shop/db?version=2&reveal=true").text(),
         "hunter3",
     );
-    assert_has(&site.mesos(1, "show shop/db 4", ""), "has no version 4");
+    assert_has(
+        &site.mesos(1, "show shop/db 4", ""),
+        "has no version 4. The latest is 3",
+    );
 }
 
 #[test]

@@ -17,7 +17,7 @@ service: db
 command: exec sleep infinity
 ports: []
 volumes: [{path: data, size: 10MB}]
-constraints: [hostname IS HOSTNAME]
+constraints: ['@name IS HOSTNAME']
 END
 mesos exec db -- sh -c 'echo 42 > data/orders'";
 
@@ -103,7 +103,7 @@ fn doctor_names_each_cause_and_its_advice_heals() {
     let mut machines = machines(LAPTOP);
     machines[AGENT].run("rm -r /usr/lib/jvm");
     Guide::read(INSTALLING).follow("Three servers", &machines);
-    machines[LAPTOP].run(&DEPLOY.replace("HOSTNAME", "10.0.0.4"));
+    machines[LAPTOP].run(&DEPLOY.replace("HOSTNAME", "machine4"));
     await_health(&machines);
     for (numbers, fault, pattern, remedy) in OUTAGES {
         numbers
@@ -129,6 +129,43 @@ fn doctor_names_each_cause_and_its_advice_heals() {
             .for_each(|it| take(remedy, &mut machines[*it], &finding));
         await_health(&machines);
     }
+    move_the_agent(&machines);
+    look_through_a_gateway(&mut machines);
+}
+
+/// Gives a machine the address 10.0.0.9.
+fn change_address(machine: &Machine) -> String {
+    let old = machine.ip();
+    machine.run(&format!(
+        "link=$(ip -o address show to {old} | cut -d' ' -f2)
+        ip address delete {old}/24 dev $link; ip address add 10.0.0.9/24 dev $link
+        systemctl try-restart --no-block mesos-membership mesos-master mesos-scheduler mesos-agent"
+    ));
+    await_finding(machine, "no longer has that address")
+}
+
+fn move_the_agent(machines: &Machines) {
+    let (agent, laptop) = (&machines[AGENT], &machines[LAPTOP]);
+    let finding = change_address(agent);
+    let token = laptop.run(advised(&finding, "mesos tokens"));
+    agent.run(&format!("{} {token}", advised(&finding, "mesos join")));
+    let finding = await_finding(laptop, "has joined again.*10.0.0.4");
+    laptop.wait_until(READ);
+    laptop.run(&format!("{} --yes", advised(&finding, "mesos drain")));
+    await_health(machines);
+}
+
+fn look_through_a_gateway(machines: &mut Machines) {
+    machines[LAPTOP].run("mesos login --via=10.0.0.2");
+    machines[LAPTOP].step_clock(FAR_SECONDS);
+    await_finding(&machines[LAPTOP], "This machine.s clock");
+    machines[LAPTOP].step_clock(-FAR_SECONDS);
+
+    (1..=3).for_each(|it| drop(machines[it].run("systemctl stop mesos-master")));
+    await_finding(&machines[LAPTOP], "no master behind it leads");
+    let finding = await_finding(&machines[2], "Stopped.*mesos-master on 10.0.0.1");
+    (1..=3).for_each(|it| drop(machines[it].run(advised(&finding, "systemctl start"))));
+    await_health(machines);
 }
 
 #[test]
@@ -144,14 +181,9 @@ fn a_single_server_is_set_up_and_follows_its_new_address() {
     );
     server.run("mesos init --servers 10.0.0.1");
     await_agent(server, 1);
-    server.run(&DEPLOY.replace("constraints: [hostname IS HOSTNAME]\n", ""));
+    server.run(&DEPLOY.replace("HOSTNAME", "machine1"));
 
-    server.run(
-        "link=$(ip -o address show to 10.0.0.1 | cut -d' ' -f2)
-        ip address delete 10.0.0.1/24 dev $link; ip address add 10.0.0.9/24 dev $link
-        systemctl restart --no-block mesos-membership mesos-master mesos-scheduler mesos-agent",
-    );
-    let finding = await_finding(server, "no longer has that address");
+    let finding = change_address(server);
     for command in ["mesos backup", "mesos init"] {
         server.run(&advised(&finding, command).replace("NEW_ADDRESS", "10.0.0.9"));
     }
