@@ -98,7 +98,7 @@ pub(crate) fn install(
         .pull_gauge("membership/gateway_requests", open);
     let help = Help::new(
         "Passes requests on to the other daemons.",
-        "See docs/operate/gateway.md.",
+        "See docs/operate/firewalls.md.",
     );
     let serve = move |request, responder| {
         tokio::task::spawn_local(Arc::clone(&gateway).serve(request, responder));

@@ -45,7 +45,7 @@ pub(super) fn publish(authorization: &Authorization, context: &Context<'_, Agent
     ] {
         let help = Help::new(
             summary,
-            "Takes the parameters 'id' and 'role'. See docs/operate/volumes.md.",
+            "Takes the parameters 'id' and 'role'. See docs/run/volumes.md.",
         );
         let (authorization, node) = (authorization.clone(), context.node().clone());
         let endpoint = Endpoint::later(help, move |request, responder| {

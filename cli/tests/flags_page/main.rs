@@ -36,7 +36,7 @@ fn all_flags() -> String {
     let mut page = "\
 # Flags
 
-The flags of the master, the agent and the scheduler. [Configuration](../operate/configuration.md) explains where to set them, and the forms
+The flags of the master, the agent and the scheduler. [Configuration](../apache/configuration.md) explains where to set them, and the forms
 of their values. The [other flags of Apache Mesos](#flags-without-effect) are known, but have no effect.
 
 | flag | of | meaning |
@@ -72,7 +72,7 @@ fn apache_flags() -> String {
 ## Flags without effect
 
 The daemons know every flag of Apache Mesos 1.11, as argument, variable or file. Those below have no
-effect. [Isolation](../operate/isolation.md) lists the isolators in the same way.
+effect. [Isolation](../apache/isolation.md) lists the isolators in the same way.
 
 ### Refused
 

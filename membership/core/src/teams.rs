@@ -78,7 +78,7 @@ impl Right {
         }
         let Some(action) = Action::named(name) else {
             return Some(format!(
-                "There is no action '{name}'. docs/operate/access-control.md lists them."
+                "There is no action '{name}'. docs/apache/access-control.md lists them."
             ));
         };
         match (&self.object, action.has_named_objects()) {

@@ -6,7 +6,7 @@ use thiserror::Error;
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum SettingError {
     /// There is no such variable.
-    #[error("'{0}' is not a setting; docs/operate/encryption.md lists them")]
+    #[error("'{0}' is not a setting; docs/apache/encryption.md lists them")]
     Unknown(String),
     /// There is a key, but nothing says whether to use it.
     #[error(

@@ -103,7 +103,8 @@ const ROUTES: &[(&str, Handler, &str)] = &[
     ),
 ];
 
-const DETAILS: &str = "See docs/run/deploying.md and docs/migrate/marathon-and-chronos.md.";
+const DETAILS: &str =
+    "See docs/start/services-and-jobs.md and docs/apache/marathon-and-chronos.md.";
 
 /// Returns all routes. They read from `backend`, and send changes to `leader`.
 pub fn routes(backend: &Arc<dyn Backend>, leader: &LeaderMailbox) -> Vec<Route> {

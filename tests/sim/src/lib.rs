@@ -2,7 +2,7 @@
 //! turmoil's simulated network and clock, with random faults derived from a seed.
 //!
 //! An auditor checks invariants (`tests/seeds/auditor`), and deliberately planted bugs show that it
-//! detects violations (`tests/seeds/bugs`). See `docs/develop/testing.md`.
+//! detects violations (`tests/seeds/bugs`). See `tests/sim/README.md`.
 //!
 //! Everything is in the test folder. Run it from the top folder:
 //!

@@ -73,7 +73,7 @@ impl<'de> Visitor<'de> for AclsVisitor {
                 (_, Other::Rules(rules))
                     if !rules.is_empty() && !FORMER_ACTIONS.contains(&key.as_str()) =>
                 {
-                    format!("there is no action '{key}'; docs/operate/access-control.md lists them")
+                    format!("there is no action '{key}'; docs/apache/access-control.md lists them")
                 }
                 _ => {
                     acls.ignored_keys.insert(key);

@@ -1,4 +1,4 @@
-//! Each key of the Compose specification, with its effect here. A test keeps docs/run/compose.md equal to it.
+//! Each key of the Compose specification, with its effect here. A test keeps docs/reference/compose-keys.md equal to it.
 
 use super::Effect::{Applies, Ignored, Refused};
 use super::Section;
@@ -119,7 +119,7 @@ pub(crate) const TABLE: &[Section] = &[
         ("uid gid", Ignored("the file keeps its owner, and all users in the container can read it")),
     ] },
     Section { paths: &["networks.*"], rows: &[
-        ("name external", Applies("an external network is that of [another project](private-networks.md#join-another-network), by the project's name")),
+        ("name external", Applies("an external network is that of [another project](../run/networking.md#join-another-network), by the project's name")),
         ("attachable", Applies("other projects can always join")),
         ("driver", Applies("`bridge` and `overlay`. Others cause a warning")),
         ("internal", Ignored("the services can reach the outside")),

@@ -27,7 +27,7 @@ fn the_manual_has_the_table_of_keys() {
             place.clear();
         }
     }
-    let page = include_str!("../../../../docs/run/compose.md");
+    let page = include_str!("../../../../docs/reference/compose-keys.md");
     assert!(
         page.contains(&format!("--- |\n{table}\n")),
         "the table must be:\n{table}"

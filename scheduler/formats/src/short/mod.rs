@@ -1,4 +1,4 @@
-//! The short form, which docs/reference/short-form.md describes. An unknown key is a mistake here.
+//! The short form, which docs/reference/service-file.md describes. An unknown key is a mistake here.
 
 mod after;
 mod doubts;

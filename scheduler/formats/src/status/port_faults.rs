@@ -81,7 +81,7 @@ pub(super) fn advice(fault: &PortFault) -> String {
     match fault {
         PortFault::Taken { port, .. } if port.number < 1024 => format!(
             "Port {port} must be free, and the proxy needs the privilege for it: see \"Ports 80 and 443\" in \
-             docs/run/load-balancers.md. Or choose a number from 1024."
+             docs/run/networking.md. Or choose a number from 1024."
         ),
         PortFault::Taken { port, .. } => format!("Free port {port}, or choose another number."),
         PortFault::ProxyMissing(host) => {

@@ -23,7 +23,10 @@ type Refusal = (u16, String);
 pub(in crate::server) fn route(backend: Arc<dyn Backend>, node: Node) -> Route {
     Route {
         path: PATH,
-        help: Help::new("Takes a part of an upload.", "See docs/operate/uploads.md."),
+        help: Help::new(
+            "Takes a part of an upload.",
+            "See docs/reference/scheduler.md.",
+        ),
         is_open: false,
         serve: Arc::new(move |request, responder| {
             let (backend, node) = (Arc::clone(&backend), node.clone());

@@ -31,7 +31,7 @@ pub fn run(side: Side<'_>) -> Result<Figures> {
         return Ok(Figures::new());
     };
     let mut machines = Machines::start(LAPTOP, package);
-    Guide::read("docs/operate/installing.md").follow("Three servers", &machines);
+    Guide::read("docs/start/install.md").follow("Three servers", &machines);
     let laptop = &machines[LAPTOP];
     laptop.wait_until("[ $(mesos agents | grep -c ' active') = 4 ]");
     laptop.run(DEPLOY);

@@ -1,5 +1,5 @@
 //! Runs every target briefly, on its seeds and on mutations of them. The inputs are the same every
-//! time. See `docs/develop/testing.md` for running the fuzzer.
+//! time. See `tests/fuzz/README.md` for running the fuzzer.
 
 #![allow(
     missing_docs,

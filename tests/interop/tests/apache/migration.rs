@@ -1,4 +1,4 @@
-//! Moves a working cluster of Apache Mesos to ours, as `docs/migrate/apache-mesos.md` describes.
+//! Moves a working cluster of Apache Mesos to ours, as `docs/apache/migrating.md` describes.
 
 use std::net::SocketAddr;
 use std::process::Command;

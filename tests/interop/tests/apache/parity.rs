@@ -1,6 +1,6 @@
 //! Compares the JSON keys in responses of Apache Mesos 1.11.0 with ours.
 //!
-//! Keys that we lack must be listed in `docs/migrate/compatibility.md` below "Keys that are missing", with
+//! Keys that we lack must be listed in `docs/apache/compatibility.md` below "Keys that are missing", with
 //! the feature that will add them.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -197,9 +197,9 @@ fn of_role(found: BTreeSet<String>, agent: bool) -> BTreeSet<String> {
         .collect()
 }
 
-/// Returns the keys listed in `docs/migrate/compatibility.md` with their features. A `*` matches any text.
+/// Returns the keys listed in `docs/apache/compatibility.md` with their features. A `*` matches any text.
 fn listed() -> BTreeMap<String, String> {
-    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/migrate/compatibility.md");
+    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/apache/compatibility.md");
     let text = std::fs::read_to_string(docs).unwrap();
     let (_, table) = text.split_once("## Keys that are missing").unwrap();
     let table = table.split("\n## ").next().unwrap();

@@ -19,8 +19,8 @@ use tests::machines::{Machine, Machines};
 use crate::loopback::packages::{repository, run};
 use crate::tools::packages::packages;
 
-pub(crate) const INSTALLING: &str = "docs/operate/installing.md";
-pub(crate) const MEMBERSHIP: &str = "docs/operate/membership.md";
+pub(crate) const INSTALLING: &str = "docs/start/install.md";
+pub(crate) const MEMBERSHIP: &str = "docs/operate/machines.md";
 pub(crate) const DAY: Duration = Duration::from_secs(86_400);
 
 /// Deploys the tutorial's service with a published port, and a secret.

@@ -26,7 +26,10 @@ fn the_guide_makes_a_cluster_that_lasts() {
     laptop.wait_until("mesos logs web 2>&1 | grep 'GET /'");
     assert!(!laptop.run("mesos access").contains("EVERYONE"));
     laptop.run("mesos doctor");
-    Guide::read(MEMBERSHIP).follow("Browsers and Prometheus", &machines);
+    let mut production = Guide::read("docs/start/production.md");
+    production.follow("Back up the cluster", &machines);
+    production.follow("Set up alerts", &machines);
+    Guide::read("docs/operate/monitoring.md").follow("Give Prometheus a login", &machines);
     Guide::read(MEMBERSHIP).follow("Tokens", &machines);
     guards::check(&machines);
     laptop.run("mesos teams add shop");

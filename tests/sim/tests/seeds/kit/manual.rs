@@ -11,12 +11,12 @@ mod retry;
 mod writer;
 
 const PAGES: [&str; 4] = [
-    "docs/frameworks/workers.md",
+    "README.md",
     "docs/frameworks/rust.md",
-    "docs/frameworks/claims.md",
+    "docs/frameworks/workers.md",
     "docs/frameworks/actors.md",
 ];
-const QUOTED: [&str; 13] = [
+const QUOTED: [&str; 15] = [
     "examples/workers/src/main.rs",
     "examples/workers/src/tests.rs",
     "tests/releases/349cdf01/programs/workers.rs",
@@ -29,6 +29,8 @@ const QUOTED: [&str; 13] = [
     "tests/sim/tests/seeds/kit/manual/keeper.rs",
     "tests/sim/tests/seeds/kit/manual/retry.rs",
     "tests/sim/tests/seeds/kit/scheduler.rs",
+    "examples/primes/src/framework.rs",
+    "examples/primes/src/main.rs",
     "examples/primes/tests/primes.rs",
 ];
 

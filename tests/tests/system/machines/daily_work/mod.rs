@@ -30,7 +30,7 @@ impl Office {
             mesos init --servers 10.0.0.1",
         );
         laptop.run(&format!("apt install ./mesos_*.deb{TUNNEL}"));
-        Guide::read("docs/operate/people.md").follow("Add a person", &office.machines);
+        Guide::read("docs/start/users-and-teams.md").follow("Add a person", &office.machines);
         laptop.run("mesos login --via=localhost:15055");
         laptop.wait_until("mesos status");
         office

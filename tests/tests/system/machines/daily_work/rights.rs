@@ -229,7 +229,7 @@ fn deploy_beside_a_batch(office: &Office) {
 
 fn revoke_a_pipeline(office: &Office) {
     let (server, laptop) = (office.server(), office.laptop());
-    let mut guide = Guide::read("docs/operate/people.md");
+    let mut guide = Guide::read("docs/start/users-and-teams.md");
     guide.follow("Add a pipeline", &office.machines);
     let login = format!("HOME=/none MESOS_LOGIN={}", guide.copied("LOGIN_VALUE"));
     let mut shell = laptop.spawn_as(

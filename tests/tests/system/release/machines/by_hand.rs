@@ -19,7 +19,10 @@ fn three_servers_and_an_agent_keep_their_service_through_a_reboot() {
     let mut machines = machines(4);
     // Agents need no Java.
     machines[4].run("rm -r /usr/lib/jvm");
-    Guide::read("docs/operate/by-hand.md").follow("Several machines", &machines);
+    let mut guide = Guide::read("docs/apache/getting-started.md");
+    for heading in ["Start ZooKeeper", "Start three masters", "Start the agents"] {
+        guide.follow(heading, &machines);
+    }
 
     for number in 1..=4 {
         let machine = &machines[number];

@@ -57,7 +57,7 @@ fn the_guide_works_on_a_clean_machine() {
         dpkg-deb -Znone --build older target/packages
         mv mesos_*.deb target/newer",
     );
-    let guide = fs::read_to_string(repository().join("docs/operate/by-hand.md")).unwrap();
+    let guide = fs::read_to_string(repository().join("docs/apache/getting-started.md")).unwrap();
     let (_, guide) = guide
         .split_once("<!-- runs in: a clean machine -->")
         .unwrap();

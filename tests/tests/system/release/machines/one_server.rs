@@ -10,8 +10,8 @@ use tests::process::program;
 use crate::loopback::packages::repository;
 use crate::machines::three_servers::UPLOAD;
 use crate::machines::{
-    DAY, DEPLOY, INSTALLING, MEMBERSHIP, TASKS, assert_harmless, assert_refused, await_agent,
-    await_service, machines,
+    DAY, DEPLOY, INSTALLING, TASKS, assert_harmless, assert_refused, await_agent, await_service,
+    machines,
 };
 
 const INSTALL: &str = "apt install ./mesos_*.deb";
@@ -177,7 +177,7 @@ fn frameworks_run_with_what_one_command_issues() {
     copy(spark.home(), server, "/opt/spark");
     // The package for Python leaves out the folder in which Spark looks for that package.
     server.run("chmod -R a+rX /opt/spark; ln -s /opt/spark /usr/lib/python3/dist-packages/pyspark");
-    Guide::read(MEMBERSHIP).follow("Frameworks", &machines);
+    Guide::read("docs/operate/security.md").follow("Give a framework a login", &machines);
 
     for name in ["example-framework", "example-primes"] {
         copy(&program(name), server, "/usr/local/bin");
@@ -207,6 +207,7 @@ fn frameworks_run_with_what_one_command_issues() {
     other.run(run);
     other.run("mesos logins remove driver");
     other.wait_until(". driver/environment; ! mesos frameworks");
+    Guide::read(INSTALLING).follow("Uninstall", &machines);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Two teams run the application of `private-networks.md` under the same names, across a server and an agent.
+//! Two teams run the application of `networking.md` under the same names, across a server and an agent.
 
 use std::fs;
 
@@ -46,7 +46,7 @@ fn as_member(team: &str, command: &str) -> String {
 
 /// Returns the command that deploys the manual's file, with `app` on one machine and the rest on the agent.
 fn deploy((team, port): (&str, u16), app: u8, flags: &str) -> String {
-    let page = fs::read_to_string(repository().join("docs/run/private-networks.md")).unwrap();
+    let page = fs::read_to_string(repository().join("docs/run/networking.md")).unwrap();
     let (_, rest) = page.split_once("```yaml\n").unwrap();
     let mut file = rest.split_once("```").unwrap().0.to_owned();
     for (service, machine) in [("db", AGENT), ("app", app), ("web", AGENT)] {

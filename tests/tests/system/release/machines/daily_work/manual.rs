@@ -58,7 +58,8 @@ fn the_pages_work_for_a_member() {
         .collect();
     pages.retain(|it| it != "run/batches.md");
     pages.sort();
-    pages.insert(0, "start/tutorial.md".to_owned());
+    let start = ["tutorial", "services-and-jobs", "production"];
+    pages.splice(..0, start.map(|it| format!("start/{it}.md")));
     for name in pages {
         // Published ports are on the agents.
         let Some(page) = Page::parse(&read(&name).replace("127.0.0.1:800", "10.0.0.1:800")) else {

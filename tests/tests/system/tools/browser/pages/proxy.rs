@@ -167,7 +167,7 @@ fn the_documented_configuration_and_open_pages_follow_the_leader() {
     let task = Task::start(address(&masters.processes[0]));
     let follower = address(&masters.processes[1]).to_string();
 
-    let documented = include_str!("../../../../../../docs/operate/security.md");
+    let documented = include_str!("../../../../../../docs/apache/operating.md");
     let (_, documented) = documented.split_once("```nginx").unwrap();
     let (documented, _) = documented.split_once("```").unwrap();
     let servers = Regex::new(r"10\.0\.0\.\d:5050").unwrap();
