@@ -71,8 +71,9 @@ pub(crate) fn create(machines: &Machines) {
             "echo /srv/images > /etc/mesos-agent/docker_registry; systemctl restart mesos-agent",
         );
     }
-    let token = laptop
-        .run(r"mesos teams add lab bob --quota='cpus:3;mem:2048' | grep -Eo 'mesos1-member-\S+'");
+    let token = laptop.run(
+        r"mesos teams add lab bob --quota='cpus:3;mem:2048' 2>&1 | grep -Eo 'mesos1-member-\S+'",
+    );
     (1..=AGENT).for_each(|number| _ = machines[number].wait_until("id team-lab"));
     laptop.run(&as_member(&format!("mesos login {token}")));
     laptop.wait_until(&as_member("mesos status && mesos run true"));

@@ -42,6 +42,10 @@ fn why_names_a_failed_migration() {
         )
     };
     assert_has(&site.deploy(1, &files("exit 2")), "removed again: shop/web");
+    for (status, words) in [(1, "status shop/web"), (0, "why shop/web")] {
+        let printed = site.mesos(status, words, "");
+        assert_has(&printed, "first deployment has failed");
+    }
     site.deploy(0, &files("exit 0"));
     site.deploy(1, &files("echo no such table >&2; exit 1"));
     let why = site.mesos(0, "why shop/web", "");

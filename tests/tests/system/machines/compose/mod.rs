@@ -85,8 +85,8 @@ pub(crate) fn set_up(machines: &Machines) -> Registry {
     server.run("mesos init --servers 10.0.0.1");
     agent.run(&format!("mesos join {}", server.run("mesos token agent")));
     (SERVER..=AGENT).for_each(|it| await_agent(server, it));
-    let token =
-        server.run(r"mesos teams add acme ann --quota='cpus:3;mem:3072' | grep -o 'mesos1-\S*'");
+    let token = server
+        .run(r"mesos teams add acme ann --quota='cpus:3;mem:3072' 2>&1 | grep -o 'mesos1-\S*'");
     laptop.run(&format!("mesos login {token}"));
     for machine in [server, agent] {
         machine.wait_until("id team-acme");

@@ -21,6 +21,7 @@ fn each_gets_what_was_granted_and_nothing_else() {
     use_a_home(&office);
     deploy_beside_a_batch(&office);
     revoke_a_pipeline(&office);
+    ask_without_a_team(&office);
     delete_a_team(&office);
     change_the_schedulers_user(&office);
 }
@@ -240,6 +241,13 @@ fn revoke_a_pipeline(office: &Office) {
     server.run("mesos logins remove deployer");
     shell.wait();
     assert_refused(laptop, &format!("{login} mesos status"), "reset or removed");
+}
+
+fn ask_without_a_team(office: &Office) {
+    let server = office.server();
+    let login = server.run("mesos logins add newcomer --program 2> /dev/null");
+    let status = format!("HOME=/none MESOS_LOGIN={login} mesos status");
+    server.wait_until(&format!("{{ {status} 2>&1 || true; }} | grep 'in no team'"));
 }
 
 fn delete_a_team(office: &Office) {

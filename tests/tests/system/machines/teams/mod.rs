@@ -36,7 +36,7 @@ const PROMISES: [(&str, &str, Team, &[Access]); 6] = [
 /// Gives each person a folder for commands, and a file with the login for curl.
 const LOGINS: &str = r#"
 enter() { XDG_CONFIG_HOME=/root/$1 mesos login $3; echo "$2:$(mesos logins show $2)" > $1.login; }
-member() { enter $2 teams/$1/$2 $(mesos teams add $1 $2 | grep -o 'mesos1-\S*'); }
+member() { enter $2 teams/$1/$2 $(mesos teams add $1 $2 2>&1 | grep -o 'mesos1-\S*'); }
 member shop ann; member blog bob
 enter reader reader $(mesos token reader)
 mesos logins add-framework spark --output=framework

@@ -170,7 +170,7 @@ fn three_servers(count: u8) -> (Machines, [String; 2]) {
     (1..=3).for_each(|server| await_agent(&machines[1], server));
     let tokens = ["ann", "bob"].map(|name| {
         machines[1].run(&format!(
-            r"mesos teams add shop {name} --quota='cpus:2;mem:1024' | grep -o 'mesos1-\S*'"
+            r"mesos teams add shop {name} --quota='cpus:2;mem:1024' 2>&1 | grep -o 'mesos1-\S*'"
         ))
     });
     (1..=3).for_each(|server| _ = machines[server].wait_until("id team-shop"));

@@ -67,7 +67,9 @@ fn a_greedy_team_leaves_the_other_its_share() {
     );
     await_agent(server, 1);
     let [hog, shop] = ["hog", "shop"].map(|team| {
-        let token = server.run(&format!(r"mesos teams add {team} | grep -o 'mesos1-\S*'"));
+        let token = server.run(&format!(
+            r"mesos teams add {team} 2>&1 | grep -o 'mesos1-\S*'"
+        ));
         Member(laptop, team).run(&format!("mesos login {token}"));
         server.wait_until(&format!("id team-{team}"));
         Member(laptop, team)

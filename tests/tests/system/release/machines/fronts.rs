@@ -74,7 +74,7 @@ fn start_cluster(machines: &Machines, images: &[(&str, tests::images::TestImage)
     server.run("mesos init --servers 10.0.0.1");
     agent.run(&format!("mesos join {}", server.run("mesos token agent")));
     (SERVER..=AGENT).for_each(|it| await_agent(server, it));
-    let token = server.run(r"mesos teams add acme ann | grep -o 'mesos1-\S*'");
+    let token = server.run(r"mesos teams add acme ann 2>&1 | grep -o 'mesos1-\S*'");
     server.run(&as_member(&format!("mesos login {token}")));
     for machine in [server, agent] {
         machine.wait_until("id team-acme");
@@ -131,7 +131,7 @@ fn open_ports(machines: &Machines) -> BTreeSet<(u8, u16)> {
 }
 
 fn other_teams_join_only_the_front(server: &Machine) {
-    let token = server.run(r"mesos teams add rival bob | grep -o 'mesos1-\S*'");
+    let token = server.run(r"mesos teams add rival bob 2>&1 | grep -o 'mesos1-\S*'");
     let as_bob = |command: &str| format!("export XDG_CONFIG_HOME=/root/bob; {command}");
     server.run(&as_bob(&format!("mesos login {token}")));
     let join = |group: &str| {

@@ -73,8 +73,8 @@ fn a_member_needs_no_further_right() {
     TestImage::busybox().save(&server.path("/images"), "busybox");
     server.run("echo /images > /etc/mesos-agent/docker_registry; mesos init --servers 10.0.0.1");
     await_agent(server, 1);
-    let token =
-        server.run(r"mesos teams add shop ann --quota='cpus:1;mem:256' | grep -o 'mesos1-\S*'");
+    let token = server
+        .run(r"mesos teams add shop ann --quota='cpus:1;mem:256' 2>&1 | grep -o 'mesos1-\S*'");
     server.run(&as_ann(&format!("mesos login {token}")));
     server.wait_until("id team-shop");
     server.wait_until(&as_ann("mesos status"));

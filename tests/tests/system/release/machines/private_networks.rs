@@ -137,7 +137,7 @@ fn set_up_with_closed_tunnels(machines: &Machines) {
     (SERVER..=AGENT).for_each(|it| await_agent(server, it));
     for (team, _) in TEAMS {
         let token = server.run(&format!(
-            r"mesos teams add {team} ann | grep -o 'mesos1-\S*'"
+            r"mesos teams add {team} ann 2>&1 | grep -o 'mesos1-\S*'"
         ));
         server.run(&as_member(team, &format!("mesos login {token}")));
         for machine in [server, agent] {

@@ -66,8 +66,8 @@ fn snakemake_and_dask_run_in_a_members_own_folder() {
         .arg(server.path("/opt/workflows"));
     assert!(copy.status().unwrap().success());
     server.run("useradd -m asmith; install -d -o asmith -m 700 /srv/work /srv/work/profile");
-    let token =
-        server.run(r"mesos teams add lab ann --quota='cpus:2;mem:1500' | grep -o 'mesos1-\S*'");
+    let token = server
+        .run(r"mesos teams add lab ann --quota='cpus:2;mem:1500' 2>&1 | grep -o 'mesos1-\S*'");
     server.wait_until("id team-lab");
     as_ann(server, &format!("mesos login {token}"), true);
     server.wait_until("runuser -l asmith -c 'mesos status && mesos run true'");

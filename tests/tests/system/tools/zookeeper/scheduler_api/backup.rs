@@ -25,7 +25,7 @@ fn a_state_moves_to_zookeeper_and_returns_from_its_local_copy() {
     let log = refusal(start_scheduler(&site.cluster, "shared", &[&first, &key]));
     assert_has(&log, &format!("mesos state restore PATH {first}"));
     let restore = format!("state restore {} {first}", site.path("scheduler"));
-    assert_has(&site.mesos(1, &restore, ""), "Add the --secrets_key");
+    assert_has(&site.mesos(1, &restore, ""), "Add the --secrets-key");
     site.mesos(0, &format!("{restore} {key}"), "");
     site.replace_scheduler("shared", &[&first, &key]);
     site.scheduler
