@@ -74,7 +74,7 @@ fn mistakes_are_refused_and_change_nothing() {
         (&token[..token.len() - 3], "incomplete or mistyped"),
         (&admin, "for `mesos login`"),
         (&of_server, "none of the servers"),
-        (&brief, "mesos token agent"),
+        (&brief, "mesos tokens add agent"),
         (&stale, "another authority"),
     ] {
         assert_harmless(agent, &format!("mesos join {token}"), reason);
