@@ -1,13 +1,14 @@
 //! Tests our scheduler with a master of Apache Mesos, which knows no claims.
 
 use std::process::Command;
+use std::time::Instant;
 
 use interop::{Agents, Master, Mesos};
 use rustix::process::Signal;
 use serde_json::json;
 use tests::cluster::address;
 use tests::http;
-use tests::process::{Process, program};
+use tests::process::{EVENT_TIMEOUT, Process, program};
 
 #[test]
 fn a_waiting_service_starts_after_a_failover_of_the_scheduler() {
@@ -25,6 +26,11 @@ fn a_waiting_service_starts_after_a_failover_of_the_scheduler() {
                 .arg(format!("--work_dir={}", path("scheduler").display())),
         );
         scheduler.wait_for_line("subscribed");
+        // Its driver may subscribe before its API leads.
+        let deadline = Instant::now() + EVENT_TIMEOUT;
+        while http::get(address(&scheduler), "/v1/workloads").status != 200 {
+            assert!(Instant::now() < deadline, "the scheduler doesn't lead");
+        }
         scheduler
     };
     let deploy = |scheduler: &Process, name: &str, instances: u32| {
