@@ -27,7 +27,7 @@ pub(super) async fn is_locked_out(cluster: &Cluster, name: &str) -> bool {
         .await
         .filter(|it| !it.is_job && it.has_only_group_volumes && !it.is_stopped);
     let failure = status.and_then(|it| it.last_failure);
-    failure.is_some_and(|it| it.message.contains("(--disk_reserve)"))
+    failure.is_some_and(|it| it.is_disk_full)
 }
 
 /// Starts a container like those of a service or job, lets `work` use its task, and removes it.

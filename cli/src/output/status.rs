@@ -62,7 +62,10 @@ pub(crate) fn details(status: &Status) -> String {
     let joined = status.further_networks.iter();
     let joined = Vec::from_iter(joined.map(|(group, name)| format!("{group} as {name}")));
     let facts = [
-        ("runs", Some(status.command.trim().replace('\n', "; "))),
+        (
+            "runs",
+            Some(status.shown_command().trim().replace('\n', "; ")),
+        ),
         ("image", status.image_digest.clone()),
         ("published", status.published_text()),
         ("joins", (!joined.is_empty()).then(|| joined.join(", "))),

@@ -1,13 +1,18 @@
 //! Summaries for people. The scheduler's own API sends them, and commands and pages show them.
 
 mod addresses;
+mod changes;
+mod deployment;
 mod edits;
 mod enums;
 mod evacuation;
+mod failure;
 mod history;
+mod instances;
 mod network_faults;
 mod port_faults;
 mod reasons;
+mod runs;
 mod summaries;
 pub(crate) mod volume_moves;
 mod volumes;
@@ -16,28 +21,33 @@ pub(crate) mod warnings;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use model::{AgentId, FrameworkId, TaskId};
+use model::FrameworkId;
 use scheduler_core::proxy::Protocol;
-use scheduler_core::spec::{Command, Count, Job, PodContainer, Task, Trigger};
+use scheduler_core::spec::{Command, Count, PodContainer, Task};
 use scheduler_core::state::{
-    Availability, ContainerTask, Deployment, FinishedInstance, FinishedRun, Instance, Obstacle,
-    Outcome, Phase, PortFault, RunResult, Stage, State, VolumeName, Workload,
+    Availability, Obstacle, Phase, PortFault, State, VolumeName, Workload,
 };
-use scheduler_core::{DeploymentId, Name, Timestamp, shell_word};
+use scheduler_core::{DeploymentId, Timestamp, shell_word};
 use serde::{Deserialize, Serialize};
-use task_names::shown_in;
 
 pub use addresses::{InstanceAddresses, PortAddress};
+pub use changes::{OneOff, Receipt, RunInputs};
+pub use deployment::DeploymentStatus;
 pub use edits::{Edit, EditEffect};
 pub use enums::{InstanceState, Remedy, RunOutcome};
 pub use evacuation::Evacuation;
+pub use failure::FailureStatus;
 pub use history::{VersionResult, VersionStatus};
+pub use instances::InstanceStatus;
 pub use reasons::Demand;
+pub use runs::RunStatus;
 pub use volume_moves::MoveStatus;
 pub use volumes::{CopyAtStake, VolumeStatus};
 
-use crate::chronos::schedule_of;
 use crate::shown::HIDDEN;
+use failure::failure;
+use instances::{finished_instance, tasks};
+use runs::{result_word, run, trigger};
 use summaries::{advice, job_summary, obstacle_summary, service_summary, waiting_summary};
 
 /// The label of a job that runs a detached batch.
@@ -123,6 +133,9 @@ pub struct Status {
     pub version_numbers: BTreeMap<String, u32>,
     /// Its image and command.
     pub command: String,
+    /// The same without concealed values, if it has any. See [`Self::shown_command`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub concealed_command: Option<String>,
     /// The digest of the image that all its instances run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image_digest: Option<String>,
@@ -155,136 +168,6 @@ pub struct Status {
     pub framework_id: Option<FrameworkId>,
 }
 
-/// A task that has failed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FailureStatus {
-    /// Its ID.
-    pub task_id: TaskId,
-    /// Its name, such as `shop/web@1a2b3c4d`. Earlier releases don't send it.
-    #[serde(default)]
-    pub name: Option<String>,
-    /// Its service or job. Earlier releases don't send it.
-    pub workload: Option<String>,
-    /// Its agent. Earlier releases don't send it.
-    pub agent_id: Option<AgentId>,
-    /// The version that it ran.
-    pub version: String,
-    /// Time of its end.
-    pub time: String,
-    /// Its host and the reason.
-    pub message: String,
-}
-
-/// The state of an instance, or of one container of a pod's instance.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct InstanceStatus {
-    /// ID of its task.
-    pub task_id: TaskId,
-    /// `host:port` for each port, or only the host.
-    pub addresses: Vec<String>,
-    /// The name of its machine, or else its host. Earlier releases don't send it.
-    pub machine: Option<String>,
-    /// Its state.
-    pub state: InstanceState,
-    /// Why its latest health check has failed, unless it is healthy.
-    pub problem: Option<String>,
-    /// The version that it runs.
-    pub version: String,
-    /// Time since its launch.
-    pub age: String,
-}
-
-/// A run that has ended.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct RunStatus {
-    /// Its number, from 1.
-    pub number: u64,
-    /// The time for which it was due.
-    pub due: String,
-    /// Duration of its last attempt.
-    pub took: String,
-    /// Number of attempts.
-    pub attempts: u32,
-    /// The task of its last attempt.
-    pub task_id: Option<TaskId>,
-    /// The agent that has that task's sandbox. Earlier releases send neither this nor the next three.
-    pub agent_id: Option<AgentId>,
-    /// The host name of that agent.
-    pub host: Option<String>,
-    /// Time of its end.
-    pub ended: Option<Timestamp>,
-    /// The task and the agent of the attempt before the last one.
-    pub previous: Option<(TaskId, AgentId)>,
-    /// Whether it has succeeded.
-    pub has_succeeded: bool,
-    /// The outcome. Earlier releases don't send it.
-    pub outcome: Option<RunOutcome>,
-    /// The outcome in words.
-    pub result: String,
-}
-
-/// The state of a deployment.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct DeploymentStatus {
-    /// Its ID.
-    pub id: DeploymentId,
-    /// Its version, which is the time of its start.
-    pub version: String,
-    /// The names of its services and jobs.
-    pub names: Vec<String>,
-    /// The state of those in its current step, and in the later ones.
-    pub services: Vec<Status>,
-    /// The service or job whose failure has ended it. Earlier releases don't send it.
-    #[serde(default)]
-    pub failed: Option<String>,
-    /// A task of its version that has failed.
-    pub failure: Option<FailureStatus>,
-    /// The services whose canaries are available, once nothing else is left to do without a user.
-    #[serde(default)]
-    pub canaries: Vec<String>,
-    /// The outcome. `None` while it is in progress.
-    pub outcome: Option<Outcome>,
-}
-
-/// The answer to a change.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Receipt {
-    /// The ID of the deployment that it has started.
-    pub deployment: Option<DeploymentId>,
-    /// The number of the run that it has made due.
-    pub run: Option<u64>,
-    /// Its changes, as lines of text.
-    pub changes: Vec<String>,
-    /// The path and the text of each warning. The first lines of `changes` repeat them, for earlier commands.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub warnings: Vec<(String, String)>,
-    /// The effect on each definition that the request had. The last lines of `changes` word them.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub edits: Vec<Edit>,
-    /// Whether the scheduler knows the parameter `conceal`, and has left those values out.
-    pub conceals: bool,
-}
-
-/// The answer to a request for a one-off container.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct OneOff {
-    /// The job whose run is that container. The client triggers it, and removes it.
-    pub job: Name,
-    /// The paths of the volumes that it lacks.
-    pub left_out: Vec<String>,
-}
-
-/// The arguments and variables of a run on request.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct RunInputs {
-    /// Words that follow the job's command.
-    pub arguments: Vec<String>,
-    /// Variables, which override the job's.
-    pub env: BTreeMap<String, String>,
-}
-
 /// Formats a duration in one unit, such as `8 s` or `3 h`.
 fn rough(time: Duration) -> String {
     match time.as_secs_f64().ceil() as u64 {
@@ -299,6 +182,11 @@ impl Status {
     /// Returns a summary that changes only with the state, and not with the time.
     pub fn steady_summary(&self) -> &str {
         self.summary_without_times.as_ref().unwrap_or(&self.summary)
+    }
+
+    /// Returns the image and command for tables and pages, which show no value of a variable unasked.
+    pub fn shown_command(&self) -> &str {
+        self.concealed_command.as_ref().unwrap_or(&self.command)
     }
 
     /// Returns the name that users know: for a group's volume, that of the volume.
@@ -372,6 +260,7 @@ impl Status {
             .or(rebalance.map(|it| (Remedy::Rebalance, it)))
             .unzip();
         let (summary, summary_without_times) = summary.into_texts();
+        let whole_command = command(&spec.task, &BTreeSet::new());
         Self {
             waiting_since: waiting.map(|it| it.since.to_string()),
             is_starved,
@@ -439,7 +328,9 @@ impl Status {
             .map(ToString::to_string)
             .collect(),
             version: workload.current.version.to_string(),
-            command: command(&spec.task, &spec.concealed),
+            concealed_command: Some(command(&spec.task, &spec.concealed))
+                .filter(|it| *it != whole_command),
+            command: whole_command,
             published: addresses::published(workload, Protocol::Tcp),
             published_udp: addresses::published(workload, Protocol::Udp),
             loopback: addresses::loopback(workload),
@@ -492,14 +383,6 @@ fn awaits_promotion(workload: &Workload) -> bool {
     workload.obstacle == Some(Obstacle::Promotion)
 }
 
-/// Returns whether a service was scaled beside its canaries, and lacks instances of the version that serves.
-fn is_scaling_up(workload: &Workload, now: Timestamp) -> bool {
-    let canary = &workload.current;
-    let serving = workload.tasks().filter(|it| it.config != canary.config);
-    let available = serving.filter(|it| workload.is_available(it, now));
-    canary.config != canary.version && available.count() < workload.count() as usize
-}
-
 /// Describes a task's image and command, or those of a pod's containers.
 fn command(task: &Task, concealed: &BTreeSet<String>) -> String {
     if task.pod.is_some() {
@@ -523,187 +406,4 @@ fn command(task: &Task, concealed: &BTreeSet<String>) -> String {
         }
     });
     Vec::from_iter(image.into_iter().chain(text.as_deref())).join(": ")
-}
-
-/// Describes a workload's last failure.
-fn failure(workload: &Workload) -> Option<FailureStatus> {
-    let failure = workload.last_failure.as_ref()?;
-    Some(FailureStatus {
-        name: Some(shown_in(workload.name.as_str(), failure.task_id.as_str())),
-        workload: Some(workload.name.to_string()),
-        task_id: failure.task_id.clone(),
-        agent_id: Some(failure.agent_id.clone()),
-        version: failure.version.to_string(),
-        time: failure.time.to_string(),
-        message: format!(
-            "on {}: {}",
-            failure.host,
-            failure.message.replace('\n', " ")
-        ),
-    })
-}
-
-fn trigger(job: &Job) -> String {
-    match (&job.trigger, schedule_of(job)) {
-        (_, Some((expression, Some(zone)))) => format!("{expression} ({zone})"),
-        (_, Some((expression, None))) => expression.to_owned(),
-        (Trigger::Parents(parents), _) => {
-            let names: Vec<_> = parents.iter().map(|it| it.as_str()).collect();
-            format!("after {}", names.join(", "))
-        }
-        (Trigger::Deploy(_), _) => "on deployment".to_owned(),
-        _ => "on request".to_owned(),
-    }
-}
-
-/// Describes an instance, or each container of a pod's instance.
-fn tasks(workload: &Workload, whole: &Instance, now: Timestamp) -> Vec<InstanceStatus> {
-    let answers = !port_faults::is_unanswered(workload, whole);
-    if whole.containers.is_empty() {
-        return vec![instance(whole, answers, now)];
-    }
-    let describe = |(container, task): (&PodContainer, &ContainerTask)| {
-        let ports = container.ports.iter().filter_map(|it| whole.ports.get(*it));
-        let health = container.health_check.and_then(|it| whole.health.get(it));
-        let part = Instance {
-            task_id: task.task_id.clone(),
-            phase: match whole.phase {
-                Phase::Staging | Phase::Starting => task.phase,
-                phase => phase,
-            },
-            ports: ports.copied().collect(),
-            health: health.into_iter().cloned().collect(),
-            agent: whole.agent.clone(),
-            version: whole.version,
-            staged: whole.staged,
-            ..Instance::default()
-        };
-        let mut status = instance(&part, answers, now);
-        if task.end.is_some() && whole.phase != Phase::Idle {
-            status.state = InstanceState::ended(task.is_broken());
-        }
-        status
-    };
-    let containers = workload.spec_of(whole).task.containers().iter();
-    containers.zip(&whole.containers).map(describe).collect()
-}
-
-/// Describes a task. `answers` is whether the proxies can connect to it.
-fn instance(instance: &Instance, answers: bool, now: Timestamp) -> InstanceStatus {
-    let state = match (instance.phase, instance.is_healthy()) {
-        (Phase::Running, Some(true)) if answers => InstanceState::Healthy,
-        (Phase::Running, Some(true)) => InstanceState::Running,
-        (Phase::Running, Some(false)) => InstanceState::Unhealthy,
-        (Phase::Running, None) if instance.health.is_empty() => InstanceState::Running,
-        (Phase::Staging | Phase::Starting | Phase::Running, _) => InstanceState::Starting,
-        (Phase::Killing, _) => InstanceState::Stopping,
-        (Phase::Unreachable, _) => InstanceState::Unreachable,
-        (Phase::Idle, _) => InstanceState::Stopped,
-    };
-    let (host, ports) = (&instance.agent.host, instance.ports.iter().flatten());
-    let mut addresses: Vec<_> = ports.map(|port| format!("{host}:{port}")).collect();
-    if addresses.is_empty() {
-        addresses.push(host.clone());
-    }
-    let mut failing = instance.health.iter().filter(|it| it.alive != Some(true));
-    InstanceStatus {
-        task_id: instance.task_id.clone(),
-        addresses,
-        machine: Some(
-            (instance
-                .agent
-                .attributes
-                .get(task_names::machine::ATTRIBUTE))
-            .unwrap_or(host)
-            .clone(),
-        ),
-        state,
-        problem: failing.find_map(|it| it.last_failure_cause.clone()),
-        version: instance.version.to_string(),
-        age: rough(now.since(instance.staged)),
-    }
-}
-
-fn finished_instance(instance: &FinishedInstance, now: Timestamp) -> InstanceStatus {
-    InstanceStatus {
-        task_id: instance.task_id.clone(),
-        addresses: vec![instance.host.clone()],
-        machine: Some(instance.host.clone()),
-        state: InstanceState::ended(instance.has_failed),
-        problem: None,
-        version: instance.version.to_string(),
-        age: rough(now.since(instance.staged)),
-    }
-}
-
-fn result_word(result: &RunResult) -> &'static str {
-    match result {
-        RunResult::Succeeded => "succeeded",
-        RunResult::Failed(_) => "failed",
-        RunResult::Killed => "was killed",
-        RunResult::Skipped => "was skipped",
-    }
-}
-
-fn run(run: &FinishedRun) -> RunStatus {
-    RunStatus {
-        number: run.number,
-        due: run.due.to_string(),
-        took: rough(run.ended.since(run.started.unwrap_or(run.ended))),
-        attempts: run.attempts,
-        task_id: run.task_id.clone(),
-        agent_id: run.agent_id.clone(),
-        host: run.host.clone(),
-        ended: Some(run.ended),
-        previous: run.previous.clone(),
-        outcome: Some((&run.result).into()),
-        has_succeeded: run.result == RunResult::Succeeded,
-        result: match &run.result {
-            RunResult::Failed(reason) => format!("failed: {reason}"),
-            result => result_word(result).to_owned(),
-        },
-    }
-}
-
-impl DeploymentStatus {
-    /// Describes a deployment.
-    pub fn new(deployment: &Deployment, state: &State, now: Timestamp) -> Self {
-        let open = deployment.steps.iter().skip(deployment.step).flatten();
-        let open = open.filter(|_| deployment.end.is_none());
-        let services = open.filter_map(|it| state.workloads.get(&it.name));
-        let is_at_rest = |it: &Workload| match &it.obstacle {
-            Some(Obstacle::Promotion) => !is_scaling_up(it, now),
-            Some(Obstacle::Dependency(other)) => {
-                (state.workload(other)).is_some_and(|it| it.spec().is_deployed())
-            }
-            _ => it.stage == Stage::Done,
-        };
-        let is_paused = services.clone().all(|it| is_at_rest(it));
-        let canaries = services
-            .clone()
-            .filter(|it| is_paused && awaits_promotion(it));
-        let all = deployment
-            .actions()
-            .filter_map(|it| state.workloads.get(&it.name));
-        // Those that have waited for the cause are in later steps.
-        let cause = all.clone().find(|it| {
-            matches!(
-                it.outcomes.get(&deployment.version),
-                Some(Outcome::Failed { .. })
-            )
-        });
-        let candidates = all.filter(|it| cause.is_none_or(|cause| cause.name == it.name));
-        let mut failed = candidates
-            .filter(|it| (it.last_failure.iter()).any(|it| it.version == deployment.version));
-        Self {
-            failure: failed.find_map(|it| failure(it)),
-            failed: cause.map(|it| it.name.to_string()),
-            id: deployment.id.clone(),
-            version: deployment.version.to_string(),
-            names: deployment.actions().map(|it| it.name.to_string()).collect(),
-            canaries: canaries.map(|it| it.name.to_string()).collect(),
-            services: services.map(|it| Status::brief(it, state, now)).collect(),
-            outcome: deployment.end.as_ref().map(|(_, outcome)| outcome.clone()),
-        }
-    }
 }

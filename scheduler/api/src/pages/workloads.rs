@@ -139,7 +139,7 @@ impl Row<'_> {
         let name = self.status.shown_name();
         Cell {
             tooltip: name.to_owned(),
-            ..Cell::link(name, Some(link)).with_note(shorten(&self.status.command))
+            ..Cell::link(name, Some(link)).with_note(shorten(self.status.shown_command()))
         }
     }
 
@@ -164,7 +164,7 @@ impl Row<'_> {
         let texts = [
             &format!("/{}", self.status.name),
             &self.workload.name.task_name(),
-            self.status.command.as_str(),
+            self.status.shown_command(),
         ];
         let mut tasks = workload::known_tasks(self.workload);
         (!name.is_empty() && any_contains(&texts, name))

@@ -8,7 +8,7 @@ use messages::v1::{TaskState, TaskStatus};
 use model::task_state::TaskStateExt as _;
 use model::{AgentId, TaskId};
 
-use crate::state::{ImageDeclarations, Phase};
+use crate::state::{Failure, ImageDeclarations, Phase};
 
 /// The end of the master's answer for a task that its registered agent has not reported. Only this
 /// text tells it from a repeated `TASK_GONE` of a task that has run.
@@ -16,6 +16,9 @@ const UNKNOWN_TO_AGENT: &str = "unknown to the agent";
 
 /// The system's words for a full disk. Agents, also those of Apache Mesos, have no reason code for it.
 const FULL_DISK: &str = "No space left on device";
+
+/// A part of the message of our agents when they evict a task for lack of disk space.
+const DISK_RESERVE: &str = "(--disk_reserve)";
 
 /// The ends of executors' messages for a command that a shutdown or `kill` has ended. Shells and Docker report SIGKILL
 /// and SIGTERM as these statuses.
@@ -189,5 +192,12 @@ fn launch_stage(status: &TaskStatus, reason: Option<Reason>) -> LaunchStage {
             LaunchStage::NotStarted
         }
         _ => LaunchStage::MayHaveRun,
+    }
+}
+
+impl Failure {
+    /// Returns whether a full disk has ended the task, or has kept it from starting.
+    pub fn is_disk_full(&self) -> bool {
+        self.message.contains(FULL_DISK) || self.message.contains(DISK_RESERVE)
     }
 }
