@@ -37,7 +37,7 @@ impl Origins {
         let words = rest.split('/').skip(1).chain([message]);
         format!(
             "{place} {}",
-            service.hide_values(place, &words.collect::<Vec<_>>().join(" "))
+            place.hide_values(&words.collect::<Vec<_>>().join(" "), &service.name)
         )
     }
 
@@ -59,18 +59,18 @@ impl Origins {
     /// Takes the values of all services' variables out of a message that has no path.
     pub fn hide_values(&self, message: &str) -> String {
         (self.0.iter()).fold(message.to_owned(), |text, it| {
-            it.hide_values(&it.place, &text)
+            it.place.hide_values(&text, &it.name)
         })
     }
 }
 
-impl ServiceOrigins {
-    /// Takes the values of the variables at a place out of a message that others have worded. It compares single words,
-    /// because a message may have only a part of a value, such as a folder of a path.
-    fn hide_values(&self, place: &Place, message: &str) -> String {
+impl Place {
+    /// Takes the values of the variables here out of a message, except for the words of a service's name. It compares
+    /// single words, because a message may have only a part of a value, such as a folder of a path.
+    pub(crate) fn hide_values(&self, message: &str, service: &str) -> String {
         let is_separator = |it: char| !it.is_alphanumeric();
         let mut hidden = BTreeMap::new();
-        for (name, value) in place.inserted.iter().map(|it| &**it) {
+        for (name, value) in self.inserted.iter().map(|it| &**it) {
             for word in value.split(is_separator) {
                 let shown = if word == value {
                     format!("${{{name}}}")
@@ -80,7 +80,7 @@ impl ServiceOrigins {
                 hidden.insert(word.to_lowercase(), shown);
             }
         }
-        for word in self.name.split(is_separator).chain([""]) {
+        for word in service.split(is_separator).chain([""]) {
             hidden.remove(&word.to_lowercase());
         }
         let pieces = message.split_inclusive(is_separator).flat_map(|piece| {

@@ -69,7 +69,7 @@ impl<'a> Mounts<'a> {
                 target,
                 read_only,
             } = &mount.value;
-            let line = match source {
+            let (source, words) = match source {
                 Source::Anonymous => {
                     let volume = json!({"path": target, "read_only": read_only.then_some(true)});
                     definition.push("volumes", &mount.place, volume);
@@ -84,6 +84,8 @@ impl<'a> Mounts<'a> {
                     (path.name.display().to_string(), words)
                 }
             };
+            let hide = |text: &str| mount.place.hide_values(text, definition.name());
+            let line = (hide(&source), hide(&words));
             self.summary.entry(line).or_default().insert(service_name);
         }
     }

@@ -183,6 +183,7 @@ services:
     env_file: db.env
     healthcheck: {test: check $A}
     configs: [settings]
+    volumes: ['./$A:/data']
     deploy: {replicas: 0}
   plain:
     image: plain
@@ -205,7 +206,7 @@ configs: {settings: {content: password=$A}}";
     site.mesos(0, "rollback --no-wait shop/db 1", "");
     for command in [
         "status shop/db",
-        "status --json",
+        "status",
         "why shop/db",
         "history shop",
         "history shop --json",
@@ -227,7 +228,9 @@ configs: {settings: {content: password=$A}}";
         "{told}"
     );
     assert_has(&site.mesos(0, "status shop/plain", ""), "plain: serve");
-    assert_has(&site.mesos(0, "show shop/db --json", ""), "hunter2");
+    for command in ["show shop/db --json", "status --json"] {
+        assert_has(&site.mesos(0, command, ""), "hunter2");
+    }
     assert_has(
         &http::get(site.address, "/ui/shop/db?version=2&reveal=true").text(),
         "hunter3",
