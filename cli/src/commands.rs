@@ -4,6 +4,7 @@ mod access;
 mod agents;
 mod backup;
 mod batch_log;
+mod completions;
 mod doctor;
 mod drain;
 mod exec;
@@ -230,15 +231,7 @@ fn execute(master: Option<String>, command: Command) -> Result<ExitCode, Box<dyn
         Command::Leave(command) => runtime::run(command.run()),
         Command::Login(command) => runtime::run(command.run()),
         Command::Relay(command) => runtime::run(command.run(master)),
-        Command::Completions { shell } => {
-            let mut script = Vec::new();
-            let mut command = Arguments::command();
-            for (name, description) in PROGRAMS {
-                command = command.subcommand(clap::Command::new(name).about(description));
-            }
-            clap_complete::generate(shell, &mut command, "mesos", &mut script);
-            print(&script)
-        }
+        Command::Completions { shell } => print(&completions::script(shell, Arguments::command())),
         Command::Schema => print_text(scheduler_formats::SCHEMA),
         Command::Program(arguments) => run_program(&arguments, master),
         Command::Exec(mut command) => {

@@ -20,13 +20,14 @@ use messages::v1::FrameworkInfo;
 use runtime::{Node, Placement, World};
 use tokio::signal::unix::{SignalKind, signal};
 
+pub(crate) use flags::PROGRAM;
 use options::Options;
 use scheduler::{Outcome, Report, Scheduler};
 
 /// Runs the program.
 pub fn main() -> ExitCode {
     let loaded = match crate::arguments::read() {
-        Ok(arguments) => flags::PROGRAM.load(arguments, []),
+        Ok(arguments) => PROGRAM.load(arguments, []),
         Err(error) => return misused(&error),
     };
     let flags = match loaded {

@@ -39,6 +39,12 @@ pub(crate) fn instead_of(command: &str) -> Option<String> {
         "events" => {
             "`mesos history NAME` lists the changes, and `mesos why NAME` explains a failure."
         }
+        "cp" => {
+            "`mesos logs NAME --file=PATH` prints a file of a sandbox, and `mesos exec NAME cat PATH` one of a container."
+        }
+        "port-forward" | "port" | "expose" => {
+            "`mesos addresses NAME` lists a service's ports, and `ports: [{publish: 8000}]` in its file opens one."
+        }
         "stats" => "`mesos top` shows the use of resources.",
         "version" => "`mesos --version` prints the version.",
         "whoami" | "logout" => {

@@ -6,7 +6,7 @@ use super::entry::Entry;
 use super::given::{Given, Names};
 use super::refusal::{Problem, Refusal};
 use super::usage::{rows, usage};
-use super::{CONFIG_DIR, Flag, FlagError, Flags, folder};
+use super::{CONFIG_DIR, Flag, FlagError, Flags, Support, folder};
 
 /// Minimum similarity of a name to be suggested for an unknown one, from 0 to 1.
 const MIN_SIMILARITY: f64 = 0.6;
@@ -58,6 +58,12 @@ impl Program {
     /// Returns whether an argument such as `--name` needs the next argument as its value.
     pub fn needs_value(&self, argument: &str) -> bool {
         argument.starts_with("--") && Given::parse(argument).needs_value(&self.names())
+    }
+
+    /// Iterates over the flags that take effect, without `help` and `version`.
+    pub fn implemented(&self) -> impl Iterator<Item = &'static Flag> {
+        let all = self.flags.iter().copied().flatten();
+        all.filter(|it| it.support == Support::Implemented)
     }
 
     /// Returns the lines of `--help` for the flags with these names, spelled with hyphens as in `mesos`.
@@ -289,7 +295,7 @@ mod tests {
 
     use proptest::prelude::*;
 
-    use super::super::{Secret, Support};
+    use super::super::Secret;
     use super::*;
 
     const FLAGS: &[Flag] = &[

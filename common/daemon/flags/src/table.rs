@@ -193,6 +193,11 @@ impl Flag {
         self.support
     }
 
+    /// The kind of the flag's value.
+    pub const fn kind(&self) -> Kind {
+        self.kind
+    }
+
     /// The flag's name.
     pub const fn name(&self) -> &'static str {
         self.name

@@ -113,7 +113,10 @@ fn other_commands_are_programs() {
     let report = printed(&cluster, &["run", "--attempts", "2", "echo hello"]);
     assert!(report.contains("1 of 1 commands finished"), "{report}");
     assert_eq!(printed(&cluster, &["logs", "command-1"]), "hello");
-    assert!(printed(&cluster, &["completions", "bash"]).contains("complete"));
+    let script = printed(&cluster, &["completions", "bash"]);
+    for word in ["complete", "--dry-run", "--at-most", "--task-group"] {
+        assert!(script.contains(word), "{word}");
+    }
 }
 
 #[test]
