@@ -68,7 +68,8 @@ pub(crate) const COMMON: &[Flag] = &[
     .default("*"),
     Flag::text(
         "user",
-        "User that runs the tasks. Defaults to the current user.",
+        "User that runs the tasks. By default the current user. For a team's member,\n\
+         'mesos-run' takes the team's.",
     ),
     Flag::text(
         "failover_timeout",

@@ -1,5 +1,7 @@
 //! Recognises a command that has failed for lack of a file which its user has.
 
+use std::fs::File;
+use std::io::{BufRead as _, BufReader, Read};
 use std::path::Path;
 use std::time::Duration;
 
@@ -31,11 +33,23 @@ pub async fn hint(cluster: &Cluster, task: &Task) -> Option<String> {
     };
     let errors = tokio::time::timeout(READ_TIMEOUT, read).await.ok()??;
     let file = find(&errors.data, |it| Path::new(it).exists())?;
+    if File::open(&file).is_ok_and(has_windows_shebang) {
+        return Some(format!(
+            "{file} has Windows line ends, so the program in its first line is not found. Convert it, as by `dos2unix`.\n"
+        ));
+    }
     let flag = format!("--file={}", shell::argument(&file));
     Some(format!(
         "{} lacks {file}, which is on this computer. Give {flag} to send it along.\n",
         task.name
     ))
+}
+
+/// Returns whether a script's `#!` line ends with a carriage return, which Linux takes for a part of the name.
+fn has_windows_shebang(script: impl Read) -> bool {
+    let mut line = Vec::new();
+    let read = BufReader::new(script.take(TAIL_BYTES)).read_until(b'\n', &mut line);
+    read.is_ok() && line.starts_with(b"#!") && line.ends_with(b"\r\n")
 }
 
 fn find(errors: &str, exists: impl Fn(&str) -> bool) -> Option<String> {
@@ -65,6 +79,13 @@ fn relative_forms(path: &str) -> Vec<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_first_line_with_a_carriage_return_hides_its_program() {
+        assert!(has_windows_shebang(&b"#!/bin/sh\r\ntrue\r\n"[..]));
+        assert!(!has_windows_shebang(&b"#!/bin/sh\ntrue\r\n"[..]));
+        assert!(!has_windows_shebang(&b"a,b\r\n"[..]));
+    }
 
     #[test]
     fn the_usual_complaints_name_the_file() {

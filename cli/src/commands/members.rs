@@ -37,8 +37,8 @@ pub(crate) struct Machines {
 enum MachinesCommand {
     /// Removes an agent's machine, which may be dead. Its certificate is refused from then on.
     Remove {
-        /// The machine's address.
-        address: Ipv4Addr,
+        /// The machine's address or name.
+        machine: String,
         /// Also removes a machine that runs tasks, and kills them.
         #[arg(long)]
         force: bool,
@@ -47,8 +47,8 @@ enum MachinesCommand {
 
 impl Machines {
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
-        if let Some(MachinesCommand::Remove { address, force }) = self.command {
-            return remove_machine(address, force, cluster).await;
+        if let Some(MachinesCommand::Remove { machine, force }) = &self.command {
+            return remove_machine(address_of(machine).await?, *force, cluster).await;
         }
         let first: Listing = operate(Request::List).await?;
         let views = if first.is_from_minority {
@@ -83,6 +83,21 @@ impl Machines {
     }
 }
 
+/// Returns the address of the only machine with this name. An address needs no request.
+async fn address_of(machine: &str) -> Result<Ipv4Addr, Box<dyn Error>> {
+    if let Ok(address) = machine.parse() {
+        return Ok(address);
+    }
+    let all = operate::<Listing>(Request::List).await?.machines;
+    let named = all.iter().filter(|it| it.name.as_deref() == Some(machine));
+    let problem = match Vec::from_iter(named)[..] {
+        [only] => return Ok(only.address),
+        [] => "No machine has",
+        _ => "Several machines have",
+    };
+    Err(format!("{problem} the name '{machine}'. Give an address from `mesos machines`.").into())
+}
+
 async fn remove_machine(
     address: Ipv4Addr,
     force: bool,
@@ -107,7 +122,7 @@ async fn remove_machine(
             .iter()
             .any(|it| it.active && !it.allocated_resources.is_empty())
     {
-        return Err(format!("{address} runs tasks. Move them with `mesos drain {address}`, or add --force to kill them.").into());
+        return Err(format!("{address} runs tasks. Move them with `mesos drain {address}`. If the machine is dead, or to kill them, add --force.").into());
     }
     let mut ids = Vec::from_iter(agents.iter().map(|it| id_of(it).to_owned()));
     ids.extend(

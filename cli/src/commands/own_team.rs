@@ -4,6 +4,7 @@ use client::cluster::Cluster;
 use scheduler_core::Name;
 
 use crate::scheduler::owners::Owners;
+use crate::scheduler::volumes::ServiceVolumes;
 
 /// An argument that names a service, job, group or instance.
 pub(super) trait Relative {
@@ -54,6 +55,17 @@ pub(super) async fn resolve(cluster: &Cluster, name: &mut dyn Relative) {
         Owners::of(cluster, &in_team)
     );
     if as_written.found.is_empty() && as_written.errors.is_empty() && !in_team.found.is_empty() {
+        name.move_below(&team);
+    }
+}
+
+/// Does the same for the name of a volume, or of a service or group that has volumes.
+pub(super) async fn resolve_volume(cluster: &Cluster, name: &mut String) {
+    let Some(team) = only(cluster).await else {
+        return;
+    };
+    let volumes = ServiceVolumes::read(cluster).await;
+    if !volumes.has_name(name) && volumes.has_name(&format!("{team}/{name}")) {
         name.move_below(&team);
     }
 }

@@ -28,6 +28,7 @@ use self::list::{list, list_as_json};
 use self::moving::Move;
 use self::name::VolumeName;
 use super::operator::ONLY_LISTS_HAVE_JSON;
+use super::own_team::resolve_volume;
 use crate::output::hints::quote;
 use crate::output::{note, some_of};
 use crate::scheduler::volumes::ServiceVolumes;
@@ -79,7 +80,20 @@ enum Change {
 }
 
 impl Volumes {
-    pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+    /// Lets a member's name begin below her team. The commands that replace or delete data need the whole name.
+    async fn resolve_name(&mut self, cluster: &Cluster) {
+        match &mut self.change {
+            Some(Change::Move(moving)) => resolve_volume(cluster, &mut moving.name).await,
+            // The ID of another framework's volume goes first.
+            Some(Change::Export(export)) if export.name.find(cluster).await.is_err() => {
+                resolve_volume(cluster, &mut export.name.id).await;
+            }
+            _ => {}
+        }
+    }
+
+    pub(crate) async fn run(mut self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+        self.resolve_name(cluster).await;
         match &self.change {
             Some(_) if self.json => Err(ONLY_LISTS_HAVE_JSON.into()),
             Some(Change::Create(create)) => create.run(cluster).await,

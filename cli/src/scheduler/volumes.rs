@@ -64,6 +64,15 @@ impl<'a> ServiceVolumes<'a> {
             .or(first.filter(|first| own.all(|it| it.owner() == first.owner())))
     }
 
+    /// Returns whether a text names a volume, or an instance, service or group that has one.
+    pub(crate) fn has_name(&self, text: &str) -> bool {
+        let group = format!("{text}/");
+        let is_named = |it: &VolumeStatus| {
+            it.service == text || it.service.starts_with(&group) || it.instance_name() == text
+        };
+        self.get(text).is_some() || self.iter().any(is_named)
+    }
+
     /// Returns whether the volume of a copy has further ones.
     pub(crate) fn has_other_copies(&self, copy: &VolumeStatus) -> bool {
         let is_same = |it: &VolumeStatus| {

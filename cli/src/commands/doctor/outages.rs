@@ -126,9 +126,13 @@ impl Outage {
                     && self.suspect.level == Level::Fail
                     && !self.suspect.is_machine_heard =>
             {
+                let revocation = settings::selected().map_or_else(String::new, |_| {
+                    let host = self.suspect.host();
+                    format!(" Unless it is a server, `mesos machines remove {host}` does the same, and also revokes its certificate.")
+                });
                 format!(
                     " Only if the machine is lost for good, `mesos drain --gone {}` removes it. That gives up its \
-                     volumes: their services then start from an export, or empty.",
+                     volumes: their services then start from an export, or empty.{revocation}",
                     quote(name)
                 )
             }

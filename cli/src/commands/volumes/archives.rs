@@ -34,7 +34,7 @@ const PARTIAL: &str = "partial";
 #[derive(Debug, Args)]
 pub(super) struct Export {
     #[command(flatten)]
-    name: VolumeName,
+    pub(super) name: VolumeName,
     /// The new archive, or `-` for standard output. For a group, the new folder.
     file: PathBuf,
 }

@@ -31,7 +31,7 @@ const STOP_NOTE_DELAY: Duration = Duration::from_secs(15);
 #[derive(Debug, Args)]
 pub(super) struct Move {
     /// The name of an instance, of a service or job that has only one, or of a group's volume, or the ID of a volume.
-    name: String,
+    pub(super) name: String,
     /// Host name, IP address or ID of the destination.
     #[arg(required_unless_present = "cancel")]
     host: Option<String>,

@@ -139,7 +139,7 @@ fn remove_a_dead_agent(machines: &mut Machines) {
         removal.contains("Not known to have applied this yet: 10.0.0.4"),
         "{removal}"
     );
-    machines[LAPTOP].run("mesos machines remove 10.0.0.4");
+    machines[LAPTOP].run("mesos machines remove machine4");
     await_service(&machines[LAPTOP], 1);
     machines[4].power_on();
     let (agent, laptop) = (&machines[4], &machines[LAPTOP]);

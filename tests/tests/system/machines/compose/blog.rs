@@ -36,7 +36,7 @@ fn second_day(project: &Project, _: &Machines) {
     // From now on, WordPress reaches its database through the tunnel.
     let other = SERVER + AGENT - project.machine_of("wordpress");
     if project.machine_of("db") != other {
-        project.run(&format!("mesos volumes move $GROUP/db 10.0.0.{other}"));
+        project.run(&format!("mesos volumes move blog/db 10.0.0.{other}"));
     }
     project.wait_until("mesos status $GROUP/db | grep '1/1, healthy'");
     check(project);

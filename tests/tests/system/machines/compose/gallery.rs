@@ -65,7 +65,7 @@ fn second_day(project: &Project, _: &Machines) {
     project.wait_until("curl -sf -m 5 $HOST:8002 | grep ^Pictures");
 
     let other = SERVER + AGENT - project.machine_of("php");
-    project.run(&format!("mesos volumes move $GROUP/php 10.0.0.{other}"));
+    project.run(&format!("mesos volumes move gallery/php 10.0.0.{other}"));
     check(project);
     assert_eq!(["php", "web"].map(|it| project.machine_of(it)), [other; 2]);
 }
