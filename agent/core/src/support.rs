@@ -1,5 +1,5 @@
 //! The fields of tasks and executors that this agent can't honour. A task that sets one fails with the field's
-//! name, unless Apache Mesos would run it: then the agent warns. `docs/apache/tasks.md` lists all fields.
+//! name, unless Apache Mesos would run it: then the agent warns. `docs/apache/tasks.md` lists them.
 //!
 //! The volumes and Linux settings of an executor's container are checked by the isolators, and Docker containers by
 //! their executor.
