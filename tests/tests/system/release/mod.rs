@@ -1,6 +1,7 @@
 //! Long scenarios, and tests that need another build. `.ci/release` runs them.
 
 mod earlier_runtimes;
+mod last_manual;
 mod last_release;
 mod long_run;
 mod machines;

@@ -16,22 +16,17 @@ const PAGES: [&str; 4] = [
     "docs/frameworks/workers.md",
     "docs/frameworks/actors.md",
 ];
-const QUOTED: [&str; 15] = [
+const QUOTED: [&str; 10] = [
     "examples/workers/src/main.rs",
-    "examples/workers/src/tests.rs",
-    "tests/releases/349cdf01/programs/workers.rs",
     "tests/sim/tests/seeds/kit/manual/claimant.rs",
     "examples/bank/src/lib.rs",
     "examples/bank/src/bin/bank.rs",
     "examples/bank/src/bin/customer.rs",
     "runtime/tests/nodes/replies.rs",
     "tests/sim/tests/seeds/kit/manual/writer.rs",
-    "tests/sim/tests/seeds/kit/manual/keeper.rs",
     "tests/sim/tests/seeds/kit/manual/retry.rs",
-    "tests/sim/tests/seeds/kit/scheduler.rs",
     "examples/primes/src/framework.rs",
     "examples/primes/src/main.rs",
-    "examples/primes/tests/primes.rs",
 ];
 
 fn read(path: &str) -> String {

@@ -37,8 +37,13 @@ fn repository() -> PathBuf {
 
 /// Returns the paths of the pages in `docs` and of the README.
 pub(crate) fn pages() -> Vec<PathBuf> {
-    let mut pages = vec![repository().join("README.md")];
-    files(&repository().join("docs"), &mut pages);
+    pages_in(&repository())
+}
+
+/// Does the same for a copy of the repository.
+pub(crate) fn pages_in(folder: &Path) -> Vec<PathBuf> {
+    let mut pages = vec![folder.join("README.md")];
+    files(&folder.join("docs"), &mut pages);
     pages.retain(|path| path.extension().is_some_and(|it| it == "md"));
     pages
 }
@@ -135,6 +140,10 @@ fn the_commands_in_the_readme_and_the_tutorial_work() {
 pub(crate) fn check_all(is_wanted: fn(&Path) -> bool) {
     let mut pages = pages();
     pages.retain(|page| is_wanted(page));
+    check_pages(pages);
+}
+
+pub(crate) fn check_pages(mut pages: Vec<PathBuf>) {
     if let Ok(only) = std::env::var("PAGE") {
         pages.retain(|page| page.ends_with(&only));
     }

@@ -1,0 +1,22 @@
+//! Runs the commands in the manual of the last release with today's programs. Needs a clone with the whole history.
+
+use tests::Part;
+
+use crate::loopback::docs::{check_pages, pages_in};
+use crate::loopback::packages::run;
+
+const RELEASE: &str = "349cdf01";
+
+#[test]
+fn its_commands_still_print_the_same() {
+    Part::Manual.require();
+    let copy = tempfile::tempdir().unwrap();
+    run(
+        &format!("git archive {RELEASE} README.md docs | tar --extract --directory $folder"),
+        copy.path(),
+    );
+    let mut pages = pages_in(copy.path());
+    // Its command runs an example that is another program today. `tests/releases` has the former one.
+    pages.retain(|it| !it.ends_with("frameworks/workers.md"));
+    check_pages(pages);
+}
