@@ -138,7 +138,8 @@ impl<'a> Placing<'a> {
             }
         }
         let mut vacancies = BTreeMap::new();
-        let vacant = workload.vacant_files(revision).map(|it| &it.1.agent);
+        let written = workload.vacant_files(revision).filter(|it| !it.1.is_blank);
+        let vacant = written.map(|it| &it.1.agent);
         for agent in vacant.filter(|it| reputation(it).failures < MAX_FAILURES_AT_FILES) {
             *vacancies.entry(agent.clone()).or_default() += 1;
         }

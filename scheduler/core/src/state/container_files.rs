@@ -23,6 +23,9 @@ pub struct ContainerFiles {
     pub task_id: TaskId,
     /// The version of that task.
     pub version: Version,
+    /// Whether no task has started with them yet, so that nothing is in them.
+    #[serde(default)]
+    pub is_blank: bool,
 }
 
 impl Workload {
@@ -57,11 +60,13 @@ impl Workload {
     }
 
     /// Returns the files that no task will get again: those of replaced versions, and those beyond the number of instances.
+    /// Blank files displace no others, since their task may never start.
     pub(crate) fn surplus_files(&self) -> Vec<FilesId> {
         let (used, mut vacant): (Vec<_>, Vec<_>) = self
             .container_files
             .iter()
             .partition(|(_, it)| self.uses(it));
+        vacant.sort_by_key(|(_, it)| it.is_blank);
         let stable = self.stable.and_then(|it| self.revisions.get(&it));
         let wanted = [&self.current, self.serving()].into_iter().chain(stable);
         let mut surplus = Vec::new();
@@ -70,7 +75,8 @@ impl Workload {
                 Some(Count::Fixed(count)) => count as usize,
                 Some(Count::PerAgent) | None => usize::MAX,
             };
-            let taken = used.iter().filter(|it| self.suits(it.1, revision)).count();
+            let written = used.iter().filter(|it| !it.1.is_blank);
+            let taken = written.filter(|it| self.suits(it.1, revision)).count();
             let own = vacant.extract_if(.., |it| self.suits(it.1, revision));
             surplus.extend(own.skip(count.saturating_sub(taken)));
         }

@@ -263,6 +263,23 @@ fn a_containers_files_outlive_all_but_a_new_version() {
 }
 
 #[test]
+fn a_container_that_cannot_start_elsewhere_returns_to_its_files() {
+    let cluster = &mut cluster(2);
+    let spec = with_image("app:1", "one", 1, |it| it.keeps_files = true);
+    cluster.deploy(put("app", spec));
+    let (first, home) = (files(cluster), cluster.agents()[0].to_owned());
+    let other = if home == "a0" { "a1" } else { "a0" };
+    cluster.broken.insert(other.to_owned());
+    cluster.away.insert(home.clone());
+    cluster.end(&cluster.tasks_on(&home)[0], TaskState::TaskFailed);
+    cluster.pass(20);
+    assert!(cluster.launched.iter().any(|it| it.agent_id.value == other));
+    cluster.heal();
+    cluster.pass(60);
+    assert_eq!(files(cluster), first);
+}
+
+#[test]
 fn a_stopped_service_remembers_its_count_through_a_rollback() {
     let cluster = &mut cluster(3);
     let everywhere = |command| put("app", service(command, 0, |it| it.count = Count::PerAgent));

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use extensions::images::Mode;
+use model::TaskId;
 
 use super::Deployer;
 use super::image_lookup::{Finding, Lookup};
@@ -127,6 +128,17 @@ fn pass(store: &mut Store, old: &Workload, finding: Option<&Finding>, may_have_v
         }
     }
     store.define(workload);
+}
+
+/// Records that a task may have written to its container's files.
+pub(crate) fn task_started(store: &mut Store, workload: &Workload, task: &TaskId) {
+    let mut all = workload.container_files.iter();
+    if let Some((id, _)) = all.find(|(_, it)| it.is_blank && it.task_id == *task)
+        && let Some(workload) = store.edit(&workload.name)
+        && let Some(files) = workload.container_files.get_mut(id)
+    {
+        files.is_blank = false;
+    }
 }
 
 /// Lets the agents remove the files of a workload's containers that no task will get again.

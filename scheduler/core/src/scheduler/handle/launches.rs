@@ -257,7 +257,8 @@ impl<'a> Launcher<'a> {
         };
         let left = (workload.vacant_files(revision))
             .filter(|(_, it)| it.agent == instance.agent.id && is_own(it))
-            .max_by_key(|(_, it)| it.instance == instance.id);
+            .max_by_key(|(_, it)| (!it.is_blank, it.instance == instance.id));
+        let is_blank = left.is_none_or(|(_, it)| it.is_blank);
         let id = left.map_or_else(
             || FilesId::new(turn.env.uuid().as_u128()),
             |it| it.0.clone(),
@@ -268,6 +269,7 @@ impl<'a> Launcher<'a> {
             instance: instance.id.clone(),
             task_id: instance.task_id.clone(),
             version: revision.version,
+            is_blank,
         };
         workload.container_files.insert(id.clone(), files);
         Some(id)

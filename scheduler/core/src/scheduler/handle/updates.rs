@@ -5,7 +5,7 @@ use std::time::Duration;
 use messages::v1::TaskState;
 
 use super::ends::TaskEnd;
-use super::{health, pods, probes, restore, volume_mounts};
+use super::{health, images, pods, probes, restore, volume_mounts};
 use crate::Timestamp;
 use crate::event::Event;
 use crate::scheduler::parts::{Agents, Failures, Session, Store};
@@ -70,6 +70,7 @@ pub(crate) fn received(
     if let TaskState::TaskStarting | TaskState::TaskRunning | TaskState::TaskFinished = update.state
     {
         volume_mounts::task_started(store, &old);
+        images::task_started(store, &workload, &old.task_id);
     }
     if update.state == TaskState::TaskRunning {
         store.record_seen(&old);
