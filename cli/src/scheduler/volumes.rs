@@ -68,7 +68,8 @@ impl<'a> ServiceVolumes<'a> {
     pub(crate) fn has_name(&self, text: &str) -> bool {
         let group = format!("{text}/");
         let is_named = |it: &VolumeStatus| {
-            it.service == text || it.service.starts_with(&group) || it.instance_name() == text
+            let mut names = it.consumers.iter().flatten().chain([&it.service]);
+            names.any(|it| it == text || it.starts_with(&group)) || it.instance_name() == text
         };
         self.get(text).is_some() || self.iter().any(is_named)
     }

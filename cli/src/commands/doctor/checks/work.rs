@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use master_core::views::Absence;
 use scheduler_core::proxy;
 use scheduler_formats::status::Status;
 use webui::format::ago;
@@ -150,8 +151,10 @@ pub(super) fn frameworks(facts: &Facts) -> Vec<Finding> {
             quote(facts.disconnected.first().map_or("", String::as_str))
         ),
     );
+    // During a failover, they may have connected between the two reads.
+    let is_settled = (facts.missing.iter()).all(|it| it.state != Absence::Recovering);
     let hides_all = |it: &Daemon| {
-        let count = metrics(it)?.frameworks_connected?;
+        let count = metrics(it)?.frameworks_connected.filter(|_| is_settled)?;
         (facts.frameworks == 0 && count > 0.0).then(|| format!("{count} connected"))
     };
     check.report(
