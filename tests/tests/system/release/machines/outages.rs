@@ -92,6 +92,15 @@ fn await_finding(machine: &Machine, pattern: &str) -> String {
     ))
 }
 
+/// Waits until the healthy agents are back with a new master, if the outage has caused a failover.
+fn await_failover(machine: &Machine, faulty: &[u8]) {
+    let healthy = (1..=AGENT).filter(|it| !faulty.contains(it));
+    let digits = String::from_iter(healthy.map(|it| it.to_string()));
+    machine.wait_until(&format!(
+        "mesos doctor > report 2>&1 || true; ! grep '0\\.[{digits}]) (not back since master failover' report"
+    ));
+}
+
 fn await_health(machines: &Machines) {
     let laptop = &machines[LAPTOP];
     laptop.wait_until("mesos doctor > report || true; cat report; grep -q '^ok *agents *4' report && ! grep -E '^(WARN|FAIL)' report");
@@ -109,6 +118,8 @@ fn doctor_names_each_cause_and_its_advice_heals() {
         numbers
             .iter()
             .for_each(|it| take(fault, &mut machines[*it], ""));
+        await_finding(&machines[LAPTOP], pattern);
+        await_failover(&machines[LAPTOP], numbers);
         let finding = await_finding(&machines[LAPTOP], pattern);
         let report = machines[LAPTOP].run("cat report");
         println!("{report}\n");

@@ -103,15 +103,19 @@ fn ports_answer_where_they_should(server: &Machine, stranger: &Machine) {
     server.run("ip address add 10.0.0.101/24 dev eth0");
     await_answers(stranger, "udp:10.0.0.1:514 udp:10.0.0.101:514");
 
-    // The stranger also has a route to the container. Only its UDP port 5140 is mapped, and answers.
+    // The stranger also has routes to the container's addresses. Only its UDP port 5140 on the bridge is mapped, and answers.
+    let mapped = server.run("iptables -t nat -S | grep -Po 'to-destination \\K.*' | sort -u");
+    let container = mapped.strip_suffix(":5140").unwrap();
+    assert!(!container.contains('\n'), "{mapped}");
     let inside = "mesos exec shop/echo -- ip -4 address show eth0 | grep -Po 'inet \\K[\\d.]+'";
-    let container = server.run(&as_ann(inside));
-    stranger.run(&format!("ip route add {container} via 10.0.0.1"));
-    let closed = format!("{{tcp,udp}}:{{10.0.0.1:15432,10.0.0.1:5432,{container}:5432}}");
+    let private = server.run(&as_ann(inside));
+    for address in [container, &private] {
+        stranger.run(&format!("ip route add {address} via 10.0.0.1"));
+    }
+    let closed =
+        format!("{{tcp,udp}}:{{10.0.0.1:15432,10.0.0.1:5432,{container}:5432,{private}:5432}}");
     await_answers(stranger, &format!("udp:{container}:5140"));
     assert_eq!(stranger.run(&format!("python3 /srv/probe.py {closed}")), "");
-    let mapped = server.run("iptables -t nat -S | grep -o 'to-destination.*' | sort -u");
-    assert_eq!(mapped, format!("to-destination {container}:5140"));
 
     server.run(&as_ann("mesos restart shop/echo"));
     await_answers(server, ON_LOOPBACK);
