@@ -33,7 +33,7 @@ pub async fn hint(cluster: &Cluster, task: &Task) -> Option<String> {
     };
     let errors = tokio::time::timeout(READ_TIMEOUT, read).await.ok()??;
     let file = find(&errors.data, |it| Path::new(it).exists())?;
-    if File::open(&file).is_ok_and(has_windows_shebang) {
+    if Path::new(&file).is_file() && File::open(&file).is_ok_and(has_windows_shebang) {
         return Some(format!(
             "{file} has Windows line ends, so the program in its first line is not found. Convert it, as by `dos2unix`.\n"
         ));

@@ -116,6 +116,8 @@ fn ports_answer_where_they_should(server: &Machine, stranger: &Machine) {
         format!("{{tcp,udp}}:{{10.0.0.1:15432,10.0.0.1:5432,{container}:5432,{private}:5432}}");
     await_answers(stranger, &format!("udp:{container}:5140"));
     assert_eq!(stranger.run(&format!("python3 /srv/probe.py {closed}")), "");
+    // It would collide with the stranger's own private networks later.
+    stranger.run(&format!("ip route delete {private}"));
 
     server.run(&as_ann("mesos restart shop/echo"));
     await_answers(server, ON_LOOPBACK);
