@@ -201,7 +201,9 @@ impl Stateful {
             self.accept(&offer, &operations(&offer, &id));
             let status = self.status(&id, may_run);
             let message = status["message"].as_str().unwrap_or_default();
-            if !message.contains("invalid offers") && status["reason"] != "REASON_RECONCILIATION" {
+            let has_crossed_registration = status["reason"] == "REASON_RECONCILIATION"
+                || message == "Operation assumes outdated resource state";
+            if !message.contains("invalid offers") && !has_crossed_registration {
                 return status;
             }
         }
