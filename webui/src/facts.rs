@@ -2,6 +2,7 @@
 
 use messages::v1::{self, Attribute, DomainInfo, Task};
 use model::Resources;
+use model::concealed::{self, Setting};
 
 use crate::ResourceRow;
 use crate::format::amounts;
@@ -36,14 +37,19 @@ pub fn task(task: &Task) -> Vec<(String, String)> {
     let requested = resources.iter().map(|(name, it)| (name, it.to_f64()));
     let limits = task.limits.iter().filter(|(_, it)| it.value.is_finite());
     let limits = amounts(limits.map(|(name, it)| (name.as_str(), it.value)));
+    let shown = |setting: Setting, value: &str| match setting.is_concealed_in(task) {
+        true => "(hidden)".to_owned(),
+        false => value.to_owned(),
+    };
+    let image = concealed::image(task).unwrap_or_default();
     let facts = [
-        ("Image", image(task).unwrap_or_default()),
+        ("Image", shown(Setting::Image, image)),
         ("Requested", amounts(requested)),
         ("Limits", limits),
         ("Ports", ports(task)),
         ("Addresses", addresses(task)),
         ("Health", health(task)),
-        ("User", task.user().to_owned()),
+        ("User", shown(Setting::User, task.user())),
     ];
     let known = facts.into_iter();
     let known = known.filter(|(_, value)| !value.is_empty() && value != "-");
@@ -66,15 +72,6 @@ fn range(range: &v1::value::Range) -> String {
         true => range.begin.to_string(),
         false => format!("{}-{}", range.begin, range.end),
     }
-}
-
-fn image(task: &Task) -> Option<String> {
-    let container = task.container.as_ref()?;
-    if let Some(docker) = &container.docker {
-        return Some(docker.image.clone());
-    }
-    let image = container.mesos.as_ref()?.image.as_ref()?;
-    Some(image.docker.as_ref()?.name.clone())
 }
 
 /// Lists the ports of the host, and those of the container that they lead to.

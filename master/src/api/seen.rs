@@ -9,6 +9,7 @@ use master_core::frameworks::Framework;
 use master_core::{Snapshot, Task};
 use messages::v1::{TaskState, TaskStatus};
 use model::acls::{Action, Unauthorized};
+use model::concealed;
 use model::ids::{AgentId, FrameworkId, TaskId};
 use model::usage::{Amounts, Sample, TaskReport};
 use runtime::http::{Request, Response};
@@ -226,7 +227,12 @@ impl ListedTask for SeenTask<'_> {
     }
 
     fn status(&self) -> Option<TaskStatus> {
-        self.task.last_status()
+        let status = self.task.last_status()?;
+        // Converting each task of a table would take too long.
+        Some(match concealed::is_launch_error(&status) {
+            true => concealed::shown_status(&self.task.to_proto(), &status),
+            false => status,
+        })
     }
 
     fn changed(&self) -> Option<f64> {

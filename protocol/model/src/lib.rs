@@ -11,6 +11,7 @@ pub mod batch;
 pub mod capabilities;
 pub mod certificate_role;
 pub mod claims;
+pub mod concealed;
 pub mod docker_variables;
 pub mod endpoint;
 pub mod executor_words;

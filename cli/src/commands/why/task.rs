@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use client::cluster::{Cluster, ClusterError};
 use messages::v1::task_status::Reason;
 use messages::v1::{Task, TaskState};
+use model::concealed::{hide_settings, is_launch_error, shown_status};
 use model::task_reason;
 use model::task_state::TaskStateExt as _;
 use scheduler_formats::status::FailureStatus;
@@ -19,6 +20,9 @@ const STDERR_LINES: usize = 10;
 
 /// Number of bytes to read for these lines.
 const STDERR_BYTES: u64 = 4096;
+
+/// The start of the lines in which an agent reports on a pull.
+const PULLING: &str = "Pulling ";
 
 /// Words in the message of a failure, each with the advice for it.
 const ADVICE: [(&str, &str); 3] = [
@@ -48,8 +52,8 @@ pub(super) async fn explain_task(cluster: &Cluster, task: &Task) -> Result<Strin
         Some(name) => format!("Task '{name}'\n"),
         None => format!("Task '{}' ({})\n", task.name, task.task_id.value),
     };
-    match task.statuses.last() {
-        Some(status) => writeln!(text, "{}", polish(&task_reason::describe(status)))?,
+    match task.statuses.last().map(|it| shown_status(task, it)) {
+        Some(status) => writeln!(text, "{}", polish(&task_reason::describe(&status)))?,
         None => writeln!(text, "{}.", task_reason::state_text(task.state()))?,
     }
     let reason = task.statuses.last().map(|it| it.reason());
@@ -142,7 +146,7 @@ async fn preparation(cluster: &Cluster, task: &Task) -> String {
 /// Returns the step in progress, if the last line of a task's standard error names one.
 fn step(line: &str) -> Option<String> {
     let line = line.trim_start();
-    if line.starts_with("Pulling ") {
+    if line.starts_with(PULLING) {
         return Some(line.to_owned());
     }
     let (uri, _) = line.strip_prefix("Fetching '")?.rsplit_once('\'')?;
@@ -157,7 +161,12 @@ async fn last_errors(cluster: &Cluster, task: &Task, file: &str) -> Result<Strin
     let lines: Vec<_> = data.lines().filter(|line| !is_log(line)).collect();
     let last = lines.get(lines.len().saturating_sub(STDERR_LINES)..);
     let last = last.unwrap_or_default().iter();
-    Ok(last.map(|line| format!("  {line}\n")).collect())
+    let has_not_started = task.statuses.last().is_some_and(is_launch_error);
+    let lines = last.map(|line| match has_not_started || line.starts_with(PULLING) {
+        true => format!("  {}\n", hide_settings(line, task)),
+        false => format!("  {line}\n"),
+    });
+    Ok(lines.collect())
 }
 
 /// Returns whether an executor has logged a line, such as `I1217 12:02:40.772511 …`. Executors and

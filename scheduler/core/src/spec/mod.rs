@@ -3,6 +3,7 @@
 mod after;
 mod amounts;
 mod checks;
+mod concealed;
 mod disk;
 mod file;
 mod fingerprint;

@@ -52,6 +52,9 @@ impl<'a> TaskEnd<'a> {
         instance: &'a Instance,
         mut update: TerminalUpdate,
     ) -> Self {
+        if update.stage != LaunchStage::MayHaveRun {
+            update.message = workload.spec_of(instance).conceal_in(&update.message);
+        }
         if instance.is_known_to_have_started() {
             update.stage = LaunchStage::MayHaveRun;
         }

@@ -203,7 +203,12 @@ impl<'a> Lookup<'a> {
             .as_ref()
             .and_then(|it| self.store.secrets.get(it));
         let login = secret.map(|it| Login(it.value.0.to_vec()));
-        self.requests.ask(address, &question, login, turn)
+        match self.requests.ask(address, &question, login, turn) {
+            Reply::Answered(Outcome::Failed(reason)) => {
+                Reply::Answered(Outcome::Failed(self.workload.spec().conceal_in(&reason)))
+            }
+            reply => reply,
+        }
     }
 }
 

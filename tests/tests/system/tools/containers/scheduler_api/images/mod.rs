@@ -1,6 +1,7 @@
 //! Images and networks on an agent without Docker.
 
 mod compose;
+mod concealed;
 mod volumes;
 
 use std::io::{Read as _, Write as _};
