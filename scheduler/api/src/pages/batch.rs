@@ -119,15 +119,23 @@ fn buttons(batch: &BatchStatus) -> Vec<Button> {
     all.into_iter().filter(|it| it.1).map(|it| it.0).collect()
 }
 
+/// A command in the table.
+struct Row<'a> {
+    it: &'a CommandStatus,
+    /// The address of the batch's page.
+    page: &'a str,
+    machine: Option<&'a str>,
+}
+
 fn table<'a>(visit: &'a Visit<'a>, batch: &BatchStatus) -> Table {
     let page = link(visit, batch);
-    let columns: Vec<Column<(&str, &CommandStatus)>> = vec![
+    let columns: Vec<Column<Row<'_>>> = vec![
         Column {
             name: "name",
             title: "Command",
             class: "name long",
-            key: |(_, it)| Key::Number(Some(-(it.number as f64))),
-            cell: |(page, it), _| {
+            key: |Row { it, .. }| Key::Number(Some(-(it.number as f64))),
+            cell: |Row { it, page, .. }, _| {
                 let output = it
                     .run
                     .as_ref()
@@ -139,8 +147,8 @@ fn table<'a>(visit: &'a Visit<'a>, batch: &BatchStatus) -> Table {
             name: "state",
             title: "State",
             class: "wrap",
-            key: |(_, it)| Key::Number(urgency(it.state)),
-            cell: |(_, it), _| {
+            key: |Row { it, .. }| Key::Number(urgency(it.state)),
+            cell: |Row { it, .. }, _| {
                 Cell::state(it.state.word())
                     .with_note(shorten(it.reason.as_deref().unwrap_or_default()))
             },
@@ -149,25 +157,29 @@ fn table<'a>(visit: &'a Visit<'a>, batch: &BatchStatus) -> Table {
             name: "host",
             title: "Host",
             class: "extra",
-            key: |(_, it)| Key::Text(it.host.as_deref().unwrap_or_default()),
-            cell: |(_, it), _| Cell::text(it.host.as_deref().unwrap_or("–")),
+            key: |row| Key::Text(row.machine.unwrap_or_default()),
+            cell: |row, _| Cell::text(row.machine.unwrap_or("–")),
         },
         Column {
             name: "attempts",
             title: "Attempts",
             class: "n extra",
-            key: |(_, it)| Key::Number(Some(it.attempts.into())),
-            cell: |(_, it), _| Cell::text(it.attempts),
+            key: |Row { it, .. }| Key::Number(Some(it.attempts.into())),
+            cell: |Row { it, .. }, _| Cell::text(it.attempts),
         },
     ];
     let listing = Listing {
         noun: "commands",
         columns,
         default_sort: "state",
-        state: |(_, it)| it.state.word(),
+        state: |Row { it, .. }| it.state.word(),
         groups: &[],
-        is_found: |(_, it), search| any_contains(&[&it.name, &it.command], search),
+        is_found: |Row { it, .. }, search| any_contains(&[&it.name, &it.command], search),
     };
-    let rows = visit.batches.commands.iter().map(|it| (page.as_str(), it));
+    let rows = visit.batches.commands.iter().map(|it| Row {
+        it,
+        page: &page,
+        machine: it.host.as_deref().map(|host| visit.machine(host)),
+    });
     listing.table(rows, &visit.query(None), &visit.frame())
 }

@@ -180,6 +180,10 @@ impl Run<'_> {
         format!("{}@{}", self.subject.workload.name, self.run.number)
     }
 
+    fn machine(&self) -> Option<&str> {
+        Some(self.subject.visit.machine(self.run.host.as_deref()?))
+    }
+
     fn took(&self) -> Option<f64> {
         Some(self.run.ended.since(self.run.started?).as_secs_f64())
     }
@@ -237,8 +241,8 @@ fn run_columns<'a>() -> Vec<Column<Run<'a>>> {
             name: "host",
             title: "Host",
             class: "name extra",
-            key: |it| Key::Text(it.run.host.as_deref().unwrap_or_default()),
-            cell: |it, _| Cell::text(it.run.host.as_deref().unwrap_or("–")),
+            key: |it| Key::Text(it.machine().unwrap_or_default()),
+            cell: |it, _| Cell::text(it.machine().unwrap_or("–")),
         },
         Column {
             name: "attempts",

@@ -237,6 +237,10 @@ impl Volume<'_> {
         self.status.instance_name()
     }
 
+    fn machine(&self) -> &str {
+        self.subject.visit.machine(&self.status.host)
+    }
+
     fn destroy(&self) -> Option<Button> {
         let may_change = self.subject.visit.may_change(&self.subject.workload.name);
         (may_change && self.word() != "in_use").then(|| Button {
@@ -261,7 +265,9 @@ pub(super) fn volume_table(subject: &Subject<'_>) -> Option<Table> {
         default_sort: "instance",
         state: |it| it.word(),
         groups: &[],
-        is_found: |it, search| any_contains(&[&it.instance(), &it.status.host], search),
+        is_found: |it, search| {
+            any_contains(&[&it.instance(), &it.status.host, it.machine()], search)
+        },
     };
     let rows = volumes.iter().map(|status| Volume { subject, status });
     let query = visit.query(Some("volumes"));
@@ -302,11 +308,11 @@ fn volume_columns<'a>() -> Vec<Column<Volume<'a>>> {
             name: "host",
             title: "Host and folder",
             class: "wrap extra",
-            key: |it| Key::Text(&it.status.host),
+            key: |it| Key::Text(it.machine()),
             cell: |it, frame| {
                 let page = frame.link("agent", &[it.status.agent_id.as_str()]);
                 let folder = it.status.folder.as_deref().unwrap_or(it.status.id.as_str());
-                Cell::link(&it.status.host, page).with_note(folder)
+                Cell::link(it.machine(), page).with_note(folder)
             },
         },
         Column {

@@ -1,8 +1,9 @@
-//! The usage and the output of tasks, which the master knows.
+//! The usage and the output of tasks, and the names of machines, which the master knows.
 //!
 //! The scheduler asks with its client's credentials and never with its own. So a client gets only what
 //! the rules of both daemons allow.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,6 +17,8 @@ use runtime_core::percent;
 use scheduler_batch::api::State;
 use scheduler_core::backend::Backend;
 use scheduler_core::state::Workload;
+use serde::Deserialize;
+use serde_json::Value;
 
 use super::batches;
 use super::{Usage, workload};
@@ -23,7 +26,7 @@ use crate::Route;
 use crate::error::Error;
 use crate::submission::LeaderMailbox;
 
-/// Maximum time that a page waits for the usage. It asks again when it renews itself.
+/// Maximum time that a page waits for the usage, or for names. It asks again when it renews itself.
 const USAGE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum time for a part of the output. The master waits 10 seconds for the agent.
 const OUTPUT_TIMEOUT: Duration = Duration::from_secs(12);
@@ -59,6 +62,38 @@ pub(super) async fn usage(
         .map_err(|error| format!("The master's answer can't be read: {error}."))?;
     let tasks = usage.tasks.into_iter();
     Ok(tasks.map(|it| (it.task_id.clone(), it)).collect())
+}
+
+/// Returns the names of machines by their hosts, if the page lists ended runs, volumes or commands. Without an answer it
+/// has none, and the page shows the hosts.
+pub(super) async fn machines(
+    backend: &dyn Backend,
+    node: &Node,
+    request: &Request,
+    batches: &batches::Shown,
+) -> HashMap<String, String> {
+    #[derive(Default, Deserialize)]
+    struct Agents {
+        slaves: Vec<Agent>,
+    }
+    #[derive(Deserialize)]
+    struct Agent {
+        hostname: String,
+        attributes: Value,
+    }
+
+    let lists_hosts = requested_workload(backend, request, "ui/")
+        .is_some_and(|it| it.runs.total > 0 || it.spec().task.has_persistent_volumes());
+    if !lists_hosts && batches.commands.is_empty() {
+        return HashMap::new();
+    }
+    let body = ask(backend, node, request, "slaves", USAGE_TIMEOUT).await;
+    let agents: Agents = serde_json::from_slice(&body.unwrap_or_default()).unwrap_or_default();
+    let named = agents.slaves.into_iter().filter_map(|it| {
+        let name = it.attributes.get(task_names::machine::ATTRIBUTE)?;
+        Some((it.hostname, name.as_str()?.to_owned()))
+    });
+    named.collect()
 }
 
 pub(super) fn output_route(backend: Arc<dyn Backend>, leader: LeaderMailbox) -> Route {

@@ -82,6 +82,8 @@ struct Visit<'a> {
     usage: Result<Usage, String>,
     /// The batches that the page shows.
     batches: batches::Shown,
+    /// The names of machines, by their hosts.
+    machines: HashMap<String, String>,
 }
 
 /// A page that can't be shown.
@@ -121,6 +123,7 @@ async fn serve(
 ) {
     let usage = master::usage(&*backend, &leader.node, &request).await;
     let batches = batches::read(&*backend, &leader, path, &request).await;
+    let machines = master::machines(&*backend, &leader.node, &request, &batches).await;
     leader.node.clone().compute_response(responder, move || {
         with_call(&*backend, &leader, path, &request, |call, segments| {
             if call.method() != "GET" {
@@ -133,6 +136,7 @@ async fn serve(
                 master_url: info.master_public_url.or(info.master_url),
                 usage,
                 batches,
+                machines,
             };
             page(&visit, segments).unwrap_or_else(|error| visit.problem(&error))
         })
@@ -195,6 +199,11 @@ impl Visit<'_> {
         let request = self.call.request;
         let base = format!("{}{}", self.root, links::encode_path(request.path()));
         Query::parse_section(base, section, |name| request.query(name))
+    }
+
+    /// Returns the name of the machine with this host, or else the host.
+    fn machine<'a>(&'a self, host: &'a str) -> &'a str {
+        self.machines.get(host).map_or(host, String::as_str)
     }
 
     /// Returns the address of a workload's page.

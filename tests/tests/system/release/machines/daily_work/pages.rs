@@ -135,6 +135,9 @@ fn mesos_ui_opens_on_her_work_for_her_alone() {
             "{path}"
         );
         assert!(!browser.html().contains("billing"), "{path}");
+        if matches!(name, "batch" | "job") {
+            assert!(browser.html().contains(">machine"), "{path}");
+        }
         browser.check_looks(&format!("ui-{name}"));
     }
     browser.click("a", "Files, graphs and shell");
