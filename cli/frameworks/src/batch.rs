@@ -11,8 +11,8 @@ use daemon::flags::Flags;
 use model::{Role, teams};
 use nix::unistd::{getpgrp, getpid};
 use scheduler_batch::definition::Settings;
-use scheduler_client::Scheduler;
 use scheduler_client::uploads::{self, Archive, Item};
+use scheduler_client::{Scheduler, master_flags};
 use serde::de::IgnoredAny;
 use tokio::time::{Instant, sleep};
 
@@ -34,6 +34,16 @@ pub(crate) async fn run(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
     let archive = pack(flags)?;
     let cluster = Cluster::new(&common.master, common.authorization.clone());
     let own_team = choose_team(own_teams(&cluster).await?, flags)?;
+    // Administrators see the flags. Rules of the site's own may still let this login in.
+    if own_team.is_none()
+        && cluster.is_from_init()
+        && !flags.is_given("role")
+        && master_flags(&cluster).await.is_empty()
+    {
+        program::caution(
+            "your login is in no team, so the cluster may refuse it. Ask an administrator for `mesos teams add`",
+        );
+    }
     let mut setup = Setup {
         is_confined: own_team.is_some(),
         ..Setup::default()

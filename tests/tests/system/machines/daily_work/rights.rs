@@ -248,6 +248,11 @@ fn ask_without_a_team(office: &Office) {
     let login = server.run("mesos logins add newcomer --program 2> /dev/null");
     let status = format!("HOME=/none MESOS_LOGIN={login} mesos status");
     server.wait_until(&format!("{{ {status} 2>&1 || true; }} | grep 'in no team'"));
+    assert_refused(
+        server,
+        &format!("HOME=/none MESOS_LOGIN={login} mesos run true"),
+        "in no team",
+    );
 }
 
 fn delete_a_team(office: &Office) {
