@@ -9,7 +9,7 @@ use super::package_in;
 use crate::loopback::packages::repository;
 use crate::machines::kept_cluster::{AGENT, LAPTOP};
 use crate::machines::upgrades::{assert_is_upgraded, open_with_work, under_load};
-use crate::machines::{await_agent, await_service, deb};
+use crate::machines::{assert_refused, await_agent, await_service, deb};
 use crate::machines::{kept_cluster, kept_work};
 
 /// Creates a cluster with the last release. Each machine has this release's package as `new.deb`.
@@ -41,6 +41,11 @@ fn upgrade_all(order: fn([u8; 3]) -> [u8; 4]) {
     let machines = last_release();
     let laptop = &machines[LAPTOP];
     upgrade(laptop);
+    assert_refused(
+        laptop,
+        "echo '{service: new, image: web, keep_files: true}' | mesos deploy -",
+        "may be too old",
+    );
     let [first @ .., last] = order(servers(laptop));
     under_load(&machines, || {
         first
