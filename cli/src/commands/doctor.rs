@@ -77,11 +77,13 @@ impl Doctor {
         } else if let Some(finding) = own_machine::wrong_clock().await {
             return self.conclude(&[finding]);
         }
-        let (ensemble, disks, outages) = tokio::join!(
+        let (ensemble, disks, mut outages) = tokio::join!(
             zookeeper::ask_locator(locator),
             full_disks::ask(cluster),
-            contact::examine(suspects::without_master(&views))
+            contact::examine(suspects::without_master(&views, locator))
         );
+        // Where no daemon accepts a connection, an address that the user has typed may just be wrong. The error says so.
+        outages.retain(|it| cluster.is_from_init() || it.is_frozen());
         let mut findings = outages::findings(&outages);
         findings.extend(machines::without_majority(&views));
         findings.extend(ensemble.iter().flat_map(checks::without_master));
@@ -95,7 +97,7 @@ impl Doctor {
         let reason = text
             .lines()
             .next()
-            .filter(|_| cluster.is_from_init() && !findings.is_empty());
+            .filter(|_| !outages.is_empty() || (cluster.is_from_init() && !findings.is_empty()));
         Err(reason.unwrap_or(&text).into())
     }
 

@@ -99,6 +99,10 @@ impl Outage {
         self.cause <= Cause::WrongClock || self.suspect.symptom == Symptom::LostServer
     }
 
+    pub(super) fn is_frozen(&self) -> bool {
+        self.cause == Cause::Frozen
+    }
+
     fn label(&self) -> String {
         let Suspect {
             service,

@@ -81,9 +81,20 @@ pub(super) fn of(facts: &Facts, views: &Views) -> Vec<Suspect> {
         .collect()
 }
 
-/// Returns the suspects of a cluster from `mesos init` in which no master leads.
-pub(super) fn without_master(views: &Views) -> Vec<Suspect> {
-    let servers = settings::selected().map_or(&[][..], |it| &it.servers);
+/// Returns the suspects of a cluster in which no master leads.
+pub(super) fn without_master(views: &Views, locator: &str) -> Vec<Suspect> {
+    let Some(servers) = settings::selected().map(|it| &it.servers) else {
+        let listed = locator.split(',').filter(|_| !locator.contains("://"));
+        let master = |it: &str| {
+            Suspect::new(
+                Service::Master,
+                it.to_owned(),
+                Symptom::NoLeader,
+                Level::Fail,
+            )
+        };
+        return listed.map(master).collect();
+    };
     let daemons = [
         (Service::ZooKeeper, zookeeper::CLIENT_PORT),
         (Service::Master, settings::MASTER_PORT),

@@ -101,6 +101,12 @@ pub(super) fn services(facts: &Facts) -> Vec<Finding> {
     report(Level::Warn, "All instances on one host", &crowded, advice);
     let advice = "Run it again when `mesos status` works.";
     check.report(Level::Warn, "Not checked", &facts.survey.errors, advice);
+    check.report(
+        Level::Warn,
+        "Not checked, for lack of their scheduler",
+        &facts.absent_schedulers,
+        advice,
+    );
     check.or_ok(format!("{count} with all their instances"))
 }
 

@@ -2,7 +2,7 @@
 
 use std::ffi::OsStr;
 use std::fs;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, TcpListener};
 use std::os::unix::ffi::OsStrExt as _;
 use std::process::Command;
 use std::thread::sleep;
@@ -254,6 +254,16 @@ fn a_missing_master_takes_two_lines() {
     let (status, printed) = run(&url, "doctor");
     let finding = format!("FAIL zookeeper Not serving: {address}");
     assert!(status == 1 && printed.contains(&finding), "{printed}");
+}
+
+#[test]
+fn the_doctor_names_an_only_master_that_is_frozen() {
+    let mute = TcpListener::bind("127.0.0.1:0").unwrap();
+    let (status, printed) = run(mute.local_addr().unwrap(), "doctor");
+    assert!(
+        status == 1 && printed.contains("Frozen") && !printed.contains("--master"),
+        "{printed}"
+    );
 }
 
 #[test]
