@@ -10,6 +10,7 @@ use super::one_off;
 use crate::find::{TaskArguments, is_active};
 use crate::output::note;
 use crate::scheduler::by_name;
+use crate::suggest::did_you_mean;
 use crate::terminal::{EndingSignals, Mode, SIGNAL_STATUS};
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
@@ -67,6 +68,13 @@ pub(crate) struct Attach {
 impl Exec {
     /// Returns the exit status of the command.
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<u8, Box<dyn Error>> {
+        if let Some(flag) = self.command.first().filter(|it| it.starts_with('-')) {
+            let suggestion = did_you_mean(flag, ["--tty", "--no-tty", "--user", "--new"]);
+            return Err(format!(
+                "There is no flag {flag}. `mesos exec --help` lists the flags{suggestion}"
+            )
+            .into());
+        }
         let name = &self.task.task;
         if !self.new {
             match find(&self.task, cluster).await {

@@ -41,7 +41,28 @@ pub(super) fn translate(
     let ours = |noun: &str| NOUNS.iter().find(|it| it.0 == noun).map(|it| it.1);
     let has_file = PROGRAM_VARIABLES.iter().any(|it| env::var_os(it).is_some());
     match texts[..] {
-        ["deploy", ..] => own.retain(|it| it != "-f"),
+        ["deploy", ref flags @ ..] if flags.contains(&"-dry-run") => {
+            return Err("Write --dry-run, with two hyphens.");
+        }
+        ["deploy", ..] => own.retain(|it| it != "-f" && it != "--file"),
+        ["run", ref rest @ ..] if has_long_dash(rest) => {
+            return Err(
+                "A flag begins with a long dash, as word processors write it. Write two hyphens.",
+            );
+        }
+        ["token", "list" | "ls", ..] => drop(own.splice(..2, ["tokens".into()])),
+        ["secret" | "secrets", "create", ..] => {
+            return Err("`mesos secrets set NAME` reads the value from standard input.");
+        }
+        [
+            "service" | "job",
+            "logs" | "ps" | "inspect" | "stop" | "restart" | "scale" | "rm",
+            ..,
+        ] => {
+            return Err(
+                "Leave the noun out: `mesos logs NAME`. So do `ps`, `inspect`, `stop`, `restart`, `scale` and `remove`.",
+            );
+        }
         ["status", ref flags @ ..] if flags.iter().any(|it| matches!(*it, "--watch" | "-w")) => {
             return Err(
                 "`watch mesos status` repeats the list, and `mesos top --watch` the use of resources.",
@@ -52,7 +73,7 @@ pub(super) fn translate(
                 "`mesos deploy FILE` starts services and jobs, and with --dry-run shows the changes.",
             );
         }
-        ["scale", ref rest @ ..] if rest.iter().any(|it| it.starts_with("--replicas")) => {
+        ["scale", ref rest @ ..] if rest.iter().any(|it| is_count_of_others(it)) => {
             return Err("Write `mesos scale NAME COUNT`.");
         }
         ["status" | "ps", ref flags @ ..] if flags.contains(&"-o") => {
@@ -78,6 +99,14 @@ pub(super) fn translate(
             let command = ours(noun).map(OsString::from);
             own.splice(..length, command);
         }
+        [noun, "--master", _] | [noun, "--master", _, "--json"]
+            if !has_file && ours(noun).is_some() =>
+        {
+            own.splice(..1, ours(noun).map(OsString::from));
+        }
+        [noun, flag] if flag.starts_with("--master=") && !has_file && ours(noun).is_some() => {
+            own.splice(..1, ours(noun).map(OsString::from));
+        }
         [noun, word, ..]
             if is_list(&word) && mesos.find_subcommand(noun).is_some_and(lists_alone) =>
         {
@@ -87,6 +116,17 @@ pub(super) fn translate(
     }
     words.extend(own);
     Ok(words)
+}
+
+/// Returns whether the first word that is no flag looks like one, and would be run as the command.
+fn has_long_dash(words: &[&str]) -> bool {
+    let first = words.iter().find(|it| !it.starts_with('-'));
+    first.is_some_and(|it| it.starts_with(['–', '—']))
+}
+
+/// Returns whether a word gives a count as kubectl does, or as Docker does in `web=2`.
+fn is_count_of_others(word: &str) -> bool {
+    word.starts_with("--replicas") || (word.contains('=') && !word.starts_with('-'))
 }
 
 /// Returns whether a command takes no name and needs no verb, as the nouns that list do.

@@ -43,6 +43,13 @@ const GUESSES: &[(&str, i32, &str)] = &[
     ("down", 1, "`mesos stop NAME`"),
     ("get pods", 1, "`mesos status`"),
     ("describe web", 1, "`mesos why NAME`"),
+    ("service logs web", 2, "`mesos logs NAME`"),
+    ("scale web=2", 2, "`mesos scale NAME COUNT`"),
+    ("secrets create a", 2, "`mesos secrets set NAME`"),
+    ("deploy --dry-run --file -", 0, "web: unchanged"),
+    ("deploy -dry-run web.yaml", 2, "Write --dry-run"),
+    ("exec web --usr=root id", 1, "There is no flag --usr"),
+    ("run --cpus=1 —mem=64 true", 2, "long dash"),
     ("rm web", 1, "`mesos remove NAME`"),
 ];
 
@@ -57,5 +64,7 @@ fn a_guess_works_or_names_our_command_and_runs_nothing_wrong() {
         let input = if words.starts_with("deploy") { web } else { "" };
         assert_has(&site.mesos(*status, words, input), part);
     }
+    let listing = format!("services --master {}", site.cluster.address);
+    assert_has(&site.mesos(0, &listing, ""), "web ");
     assert_eq!(site.mesos(0, "ps", "").lines().count(), 2);
 }
