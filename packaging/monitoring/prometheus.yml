@@ -1,4 +1,5 @@
-# A configuration of Prometheus for a cluster on one machine. List all your daemons as targets:
+# A configuration of Prometheus for daemons that you start yourself; docs/start/production.md has one for `mesos init`.
+# List all your daemons as targets:
 # each serves only its own metrics, also a master that doesn't lead. Remove the job of a daemon that you don't run.
 global:
   scrape_interval: 15s
@@ -12,5 +13,4 @@ scrape_configs:
       - targets: ["127.0.0.1:5051"]
   - job_name: mesos-scheduler
     static_configs:
-      # In a new cluster from `mesos init`, the port is 5054.
       - targets: ["127.0.0.1:8080"]
