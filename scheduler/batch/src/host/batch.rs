@@ -257,7 +257,7 @@ impl Batch {
     }
 
     /// Takes a task that a lost state has launched or that was given up, unless a later one has its command. Returns whether it does.
-    pub(super) fn adopt(&mut self, task: Task, has_finished: bool) -> bool {
+    pub(super) fn adopt(&mut self, task: Task, has_finished: bool, is_away: bool) -> bool {
         let Some(index) = self.commands.index(&task.name) else {
             return false;
         };
@@ -268,8 +268,9 @@ impl Batch {
         };
         let is_open = |job: &Job| !job.has_finished() && is_news(job);
         let rival = self.task_of(index);
-        let is_outdated =
-            !has_finished && rival.as_ref().is_some_and(|it| it.1.number > task.number);
+        // Only a result that can be fetched is better than a later task.
+        let has_result = has_finished && !is_away;
+        let is_outdated = !has_result && rival.as_ref().is_some_and(|it| it.1.number > task.number);
         if is_outdated || !self.commands.jobs().get(index).is_some_and(is_open) {
             return false;
         }

@@ -447,6 +447,19 @@ fn a_task_that_returns_after_it_was_given_up_counts_if_it_has_finished() {
 }
 
 #[test]
+fn a_result_on_a_lost_agent_does_not_replace_a_later_task() {
+    let mut site = Site::with(&[(1, 1)]);
+    let mut tasks = site.offer(1);
+    site.end(&tasks, TaskState::TaskUnreachable);
+    site.wait(Duration::from_secs(120));
+    site.list(Some(0));
+    assert_eq!(names(&site.offer(1)), "b0-1");
+    "lost".clone_into(&mut tasks[0].agent_id.value);
+    site.end(&tasks, TaskState::TaskFinished);
+    assert_eq!((site.status(0).state, site.kills()), (State::Running, 0));
+}
+
+#[test]
 fn a_new_leader_forgets_the_masters_doubt_once_the_task_turns_up() {
     let mut site = Site::with(&[(1, 1)]);
     let tasks = site.offer(1);
