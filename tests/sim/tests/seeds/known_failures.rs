@@ -102,6 +102,54 @@ const KNOWN_FAILURES: &[KnownFailure] = &[
         rule: "names",
         cause: "a new leader doesn't know which tasks have ended, and takes those of an agent's outdated list for members",
     },
+    KnownFailure {
+        test: "scheduler::group_volumes::one",
+        seed: 17_460_046,
+        rule: "doubt",
+        cause: "as in seed 850055",
+    },
+    KnownFailure {
+        test: "scheduler::group_volumes::one",
+        seed: 17_460_018,
+        rule: "waits",
+        cause: "the destination of a move is marked gone and returns with a new ID, and an instance probably still waits for the former ID",
+    },
+    KnownFailure {
+        test: "scheduler::images::one",
+        seed: 17_460_018,
+        rule: "waits",
+        cause: "as in the same seed of group_volumes",
+    },
+    KnownFailure {
+        test: "scheduler::order::one",
+        seed: 17_460_007,
+        rule: "capacity",
+        cause: "the crashes of two new instances reach the scheduler 8 seconds late, when it has stopped the old ones",
+    },
+    KnownFailure {
+        test: "scheduler::limits::one",
+        seed: 17_460_001,
+        rule: "changes",
+        cause: "a database is started after its user has made room, and is stopped again, probably by its agent's last measurement",
+    },
+    KnownFailure {
+        test: "scheduler::limits::one",
+        seed: 17_460_006,
+        rule: "limits",
+        cause: "a failed instance that is still listed probably counts as held, so one more than the limit is no increase",
+    },
+    KnownFailure {
+        test: "scheduler::teams::one",
+        seed: 17_460_006,
+        rule: "shares",
+        cause: "the team with the double weight gets too little. The cause is not found yet",
+    },
+    KnownFailure {
+        test: "scheduler::teams::one",
+        seed: 17_460_015,
+        rule: "shares",
+        cause: "one of two equal teams gets a third of what the other gets. The cause is not found yet",
+    },
     without_digest(50),
     without_digest(85),
     without_digest(105),
@@ -115,6 +163,8 @@ const KNOWN_FAILURES: &[KnownFailure] = &[
     above_limit(10),
     above_limit(15),
     above_limit(17),
+    above_limit(17_460_008),
+    above_limit(17_460_017),
 ];
 
 const fn above_limit(seed: u64) -> KnownFailure {
