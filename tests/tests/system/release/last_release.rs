@@ -43,7 +43,7 @@ fn upgrade_all(order: fn([u8; 3]) -> [u8; 4]) {
     upgrade(laptop);
     assert_refused(
         laptop,
-        "echo '{service: new, image: web, keep_files: true}' | mesos deploy -",
+        r"printf 'service: new\nimage: web\nkeep_files: true\n' | mesos deploy -",
         "may be too old",
     );
     let [first @ .., last] = order(servers(laptop));
