@@ -32,7 +32,8 @@ fn a_failed_pull_or_mount_shows_no_value_of_a_variable() {
     assert_has(&told, "/***/***");
 
     let tasks = http::get(machine.master, "/tasks").json();
-    let task = &tasks["tasks"][0];
+    let mut tasks = tasks["tasks"].as_array().unwrap().iter();
+    let task = tasks.find(|it| it["state"] == "TASK_FAILED").unwrap();
     assert_has(&task.to_string(), "hunter3");
     let [framework, id] = ["framework_id", "id"].map(|it| task[it].as_str().unwrap());
     for command in ["status", "why shop/db", &format!("why {id}"), "ps --all"] {
