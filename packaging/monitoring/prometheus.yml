@@ -1,6 +1,6 @@
 # A configuration of Prometheus for daemons that you start yourself; docs/start/production.md has one for `mesos init`.
-# List all your daemons as targets:
-# each serves only its own metrics, also a master that doesn't lead. Remove the job of a daemon that you don't run.
+# List all your daemons as targets: each serves only its own metrics, also a master that doesn't lead. Remove the job of
+# a daemon that you don't run.
 global:
   scrape_interval: 15s
 rule_files: [alerts.yml]

@@ -60,7 +60,7 @@ pub(super) fn translate(
             ..,
         ] => {
             return Err(
-                "Leave the noun out: `mesos logs NAME`. So do `ps`, `inspect`, `stop`, `restart`, `scale` and `remove`.",
+                "Write `mesos logs NAME`, without a noun. The same holds for `ps`, `inspect`, `stop`, `restart`, `scale` and `remove`.",
             );
         }
         ["status", ref flags @ ..] if flags.iter().any(|it| matches!(*it, "--watch" | "-w")) => {
