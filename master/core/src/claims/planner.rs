@@ -18,7 +18,7 @@ use runtime_core::Env;
 
 use self::limits::Admission;
 use self::search::{Choice, Prospect};
-use self::shares::Shares;
+use self::shares::{Collected, Shares};
 use super::budget::Budget;
 use super::holds::Timing;
 use super::room::{Room, Survey, Victim, claimable};
@@ -362,7 +362,7 @@ impl<'a> Planner<'a> {
         allowed: &Admission<'a>,
     ) -> Option<Branch> {
         let (claim, agent) = (request.claim, choice.agent);
-        let among_donors = |room: Option<&Room<'a>>, collected: &Quantities| {
+        let among_donors = |room: Option<&Room<'a>>, collected: &Collected| {
             let donors = self.donors(claim, room?, collected);
             self.scope_among(claim, donors.map(|it| it.0))
         };
@@ -373,7 +373,8 @@ impl<'a> Planner<'a> {
             if claim.urgent {
                 return self.master.config.preemption.then_some(role);
             }
-            return among_donors(self.quotas.get(shortage.role), &Quantities::new()).or(Some(role));
+            return among_donors(self.quotas.get(shortage.role), &Collected::default())
+                .or(Some(role));
         }
         match choice.prospect {
             _ if claim.urgent || choice.timing == Timing::Backfill => None,

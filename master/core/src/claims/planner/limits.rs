@@ -4,6 +4,7 @@ use model::claims::{Claim, ClaimState, ClaimStatus};
 use model::{Quantities, Role};
 
 use super::search::Prospect;
+use super::shares::Collected;
 use super::{ANSWER_TIME, Planner, Request};
 use crate::allocator::{Limits, consumption};
 use crate::claims::room::{Room, Victim, quota_of};
@@ -70,7 +71,7 @@ impl<'a> Planner<'a> {
         let Some(room) = self.quotas.get(role) else {
             return Ok(None);
         };
-        let collected = Quantities::new();
+        let collected = Collected::default();
         let donors = self.donors(claim, room, &collected);
         let rest = donors.fold(excess.clone() - &room.ending, |rest, (_, it)| rest - it);
         if let Some((name, limit)) = limits.iter().find(|(name, _)| !rest.get(name).is_zero()) {

@@ -8,6 +8,7 @@ use model::claims::{AgentSet, Claim, ClaimState};
 use model::{AgentId, Quantities};
 
 use super::limits::Admission;
+use super::shares::Collected;
 use super::{Planner, Request};
 use crate::agents::Agent;
 use crate::allocator::smaller;
@@ -33,8 +34,7 @@ pub(super) struct Choice<'a> {
     pub(super) load: u32,
     pub(super) prospect: Prospect,
     pub(super) victims: Vec<Victim<'a>>,
-    /// The part of the task's needs that its former hold there has collected.
-    pub(super) collected: Quantities,
+    pub(super) collected: Collected,
     pub(super) timing: Timing,
     pub(super) rank: Rank<'a>,
 }
@@ -167,9 +167,13 @@ impl<'a> Planner<'a> {
         let is_held = request.held.contains_key(agent.id())
             && (self.former_hold(request, agent)).is_none_or(|it| it.timing() != Timing::Backfill);
         let collected = if is_held && load == 0 {
-            smaller(claim.needs.clone(), &room.unused)
+            let former = self.former_hold(request, agent);
+            Collected {
+                amounts: smaller(claim.needs.clone(), &room.unused),
+                scope: former.and_then(|it| it.earmark.scope.clone()),
+            }
         } else {
-            Quantities::new()
+            Collected::default()
         };
         let mut timing = Timing::Unknown;
         let prospect = if is_backfill {
@@ -253,7 +257,7 @@ impl<'a> Planner<'a> {
         &self,
         claim: &Claim,
         room: &Room<'a>,
-        collected: &Quantities,
+        collected: &Collected,
         missing: Quantities,
     ) -> Option<Prospect> {
         let donors = self.donors(claim, room, collected);

@@ -10,6 +10,7 @@ use model::{FrameworkId, Quantities};
 
 use super::Planner;
 use crate::allocator::Branch;
+use crate::claims::Purpose;
 use crate::claims::room::{Room, Victim};
 use crate::frameworks::Framework;
 use crate::master::Master;
@@ -20,6 +21,25 @@ pub(super) struct Shares {
     used: BTreeMap<Branch, Quantities>,
     /// The holds that collect room from outside of each branch, without the claimant's.
     held: BTreeMap<Branch, Quantities>,
+    /// The part of those that doesn't belong to younger claims for a fair share.
+    held_earlier: BTreeMap<Branch, Quantities>,
+}
+
+/// The part of a task's needs that its hold on an agent has collected.
+#[derive(Default)]
+pub(super) struct Collected {
+    pub(super) amounts: Quantities,
+    /// The scope of that hold. Nothing was collected from the frameworks outside of it.
+    pub(super) scope: Option<Branch>,
+}
+
+impl Collected {
+    fn taken_from(&self, framework: &Framework) -> Quantities {
+        match &self.scope {
+            Some(scope) if !is_in(scope, framework) => Quantities::new(),
+            _ => self.amounts.clone(),
+        }
+    }
 }
 
 impl Shares {
@@ -34,13 +54,25 @@ impl Shares {
                 }
             }
         }
-        let earmarks = master.holds.iter().map(|(_, it)| &it.earmark);
-        for earmark in earmarks.filter(|it| it.framework_id != *claimant) {
+        let histories = master
+            .claimants
+            .get(claimant)
+            .map(|it| it.histories.values());
+        let since = histories.and_then(|all| all.map(|it| it.since).min());
+        let holds = master.holds.iter().map(|(_, it)| it);
+        for hold in holds.filter(|it| it.earmark.framework_id != *claimant) {
+            let earmark = &hold.earmark;
+            let is_younger = !earmark.is_urgent
+                && matches!(hold.purpose, Purpose::Claim { .. })
+                && since.is_some_and(|own| (own, claimant) < (hold.since, &earmark.framework_id));
             let path = Branch::path(&earmark.role, &earmark.framework_id).into_iter();
             for branch in path
                 .rev()
                 .take_while(|it| Some(it) != earmark.scope.as_ref())
             {
+                if !is_younger {
+                    *shares.held_earlier.entry(branch.clone()).or_default() += &earmark.amounts;
+                }
                 *shares.held.entry(branch).or_default() += &earmark.amounts;
             }
         }
@@ -56,7 +88,7 @@ impl<'a> Planner<'a> {
         &'b self,
         claim: &'b Claim,
         room: &'b Room<'a>,
-        collected: &'b Quantities,
+        collected: &'b Collected,
     ) -> impl Iterator<Item = (&'a Framework, &'b Quantities)> {
         let frameworks = &self.master.frameworks;
         let batches = room.of_batches.iter();
@@ -116,8 +148,10 @@ impl<'a> Planner<'a> {
         let can_lose = |victim: &Victim<'_>, lost: &Quantities| {
             let teams = self.rival_teams(claim, victim.task.framework());
             teams.is_some_and(|teams| {
-                // The holds so far may all come from the victim's team.
-                let held = self.held_by_peers(&teams.0) + &self.held;
+                // The holds so far may all come from the victim's team. If the younger ones counted too, the batches of
+                // one team would keep each other from preempting.
+                let of_peers = self.shares().held_earlier.get(&teams.0).cloned();
+                let held = of_peers.unwrap_or_default() + &self.held;
                 self.stays_poorer(&teams, &(held.clone() + &claim.needs), &(held + lost), room)
             })
         };
@@ -152,14 +186,14 @@ impl<'a> Planner<'a> {
         claim: &Claim,
         other: &Framework,
         room: &Room<'_>,
-        collected: &Quantities,
+        collected: &Collected,
     ) -> bool {
         let Some((own, rival)) = self.rival_branches(claim, other) else {
             return false;
         };
         // The holds so far may all come from the rival.
         let held = self.held_by_peers(&own) + &self.held;
-        let of_rival = self.used_by(&rival) + collected - &held;
+        let of_rival = self.used_by(&rival) + &collected.taken_from(other) - &held;
         let of_own = self.used_by(&own) + &held;
         let share = |branch: &Branch, amounts: Quantities| self.share(branch, &amounts, room);
         if self.held.is_empty() && self.framework.used().is_empty() {

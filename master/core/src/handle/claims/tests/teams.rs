@@ -53,6 +53,15 @@ fn a_team_with_its_share_collects_only_from_itself_once_another_waits() {
 }
 
 #[test]
+fn room_that_is_collected_within_a_team_gives_it_no_right_to_that_of_another() {
+    let mut shared = Shared::new(&[]);
+    shared.run_batch("lab", 1);
+    shared.run_batch("shop", 1);
+    shared.wait_in("shop", 9);
+    assert_eq!(shared.wait_in("lab", 3), [Some(Branch::Own(role("lab")))]);
+}
+
+#[test]
 fn weights_of_teams_count() {
     let mut shared = Shared::new(&[]);
     shared.world.master.weights.insert(role("lab"), 3.0);
@@ -86,6 +95,21 @@ fn a_starved_team_preempts_for_its_share_and_no_more() {
         assert_eq!(kills_for_lab(&mut shared, 19), 0);
         assert_eq!(kills_for_lab(&mut shared, 40), expected);
     }
+}
+
+#[test]
+fn the_holds_of_a_teams_batches_dont_keep_each_other_from_preempting() {
+    let mut shared = Shared::new(&[]);
+    shared.world.master.config.team_shares = true;
+    shared.world.master.weights.insert(role("shop"), 2.0);
+    shared.run_batch("shop", 4);
+    let batches = [shared.framework_in("lab"), shared.framework_in("lab")];
+    let mut kills = 0;
+    for batch in batches.iter().cycle().take(60) {
+        shared.services = batch.clone();
+        kills += kills_for_lab(&mut shared, 1);
+    }
+    assert_eq!(kills, 1);
 }
 
 #[test]
