@@ -6,11 +6,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::cluster::Cluster;
+use client::cluster::{Cluster, ClusterError};
 use client::http_client::Authorization;
 use extensions::team_usage::{self, Item, Measure, Measured, UsageTable};
 use messages::v1::master::response::GetAgents;
-use model::teams;
 use runtime::{Actor, Context, Declaration, Instant, Pid, local_message};
 use scheduler_api::Submit;
 use scheduler_core::Groups;
@@ -29,6 +28,9 @@ pub(super) const NAME: &str = "team-usage";
 
 /// Minimum pause between two requests for the master's table.
 const MIN_PAUSE: Duration = Duration::from_secs(2);
+
+/// The pause while a new leader has no master. Teams' deployments wait for its first table.
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
 
 /// The pause as a multiple of the request's duration, so that a large cluster is asked less often.
 const PAUSE_FACTOR: u32 = 20;
@@ -51,6 +53,9 @@ pub(super) struct Teams {
     groups: Groups,
     storage: Storage,
     next_measurement: Option<Instant>,
+    /// The latest row of each team, once the master has answered. A new master lacks those of a scheduler that has not
+    /// subscribed again.
+    rows: Option<UsageTable>,
 }
 
 impl Teams {
@@ -61,20 +66,20 @@ impl Teams {
             groups: options.core.groups.clone(),
             storage: Storage::default(),
             next_measurement: None,
+            rows: None,
         }
-    }
-
-    fn is_team(&self, group: &str) -> bool {
-        let role = self.groups.roles.get(group);
-        role.is_some_and(|it| teams::of_role(it.as_str()) == Some(group))
     }
 
     fn ask_master(&mut self, context: &mut Context<'_, Self>) {
         let url = self.view.master_url.load_full();
         let master = url.as_ref().and_then(|it| it.split('/').nth(2));
-        let has_teams = self.groups.roles.keys().any(|it| self.is_team(it));
+        let has_teams = self.groups.has_teams();
         let Some(master) = master.filter(|_| has_teams) else {
-            context.after(MIN_PAUSE, Self::ask_master);
+            let is_awaited = has_teams && self.rows.is_none();
+            context.after(
+                if is_awaited { FIRST_PAUSE } else { MIN_PAUSE },
+                Self::ask_master,
+            );
             return;
         };
         let cluster = Cluster::on(context.node().clone(), master, self.authorization.clone());
@@ -87,7 +92,7 @@ impl Teams {
             } else {
                 None
             };
-            Ok::<_, client::cluster::ClusterError>((table, agents))
+            Ok::<_, ClusterError>((table, agents))
         };
         context.run(asking, move |actor, answer, context| {
             let pause = (context.now() - start) * PAUSE_FACTOR;
@@ -99,7 +104,16 @@ impl Teams {
                     }
                     actor.publish(table, context);
                 }
-                // The former table stays in force. A master of release 1.13 has none.
+                // A master of release 1.13 has no table, and access rules may hide it.
+                Err(
+                    ClusterError::Unauthenticated
+                    | ClusterError::Refused {
+                        status: 400..=499, ..
+                    },
+                ) if actor.rows.is_none() => {
+                    actor.publish(UsageTable::default(), context);
+                }
+                // The former table stays in force.
                 Err(error) => debug!(%error, "can't read the limits of teams"),
             }
         });
@@ -117,8 +131,12 @@ impl Teams {
         self.next_measurement = Some(context.now() + interval);
     }
 
-    fn publish(&mut self, mut table: UsageTable, context: &mut Context<'_, Self>) {
-        table.retain(|team, _| self.is_team(team));
+    fn publish(&mut self, answer: UsageTable, context: &mut Context<'_, Self>) {
+        let is_first = self.rows.is_none();
+        let rows = self.rows.get_or_insert_default();
+        rows.extend(answer);
+        rows.retain(|team, _| self.groups.is_team(team));
+        let mut table = rows.clone();
         let state = self.view.snapshot.load_full();
         (self.storage).add_to(&mut table, &state, &self.view.upload_bytes.load());
         for request in self.storage.stop_growth(&table, &state) {
@@ -127,7 +145,7 @@ impl Teams {
         let is_over = |it: &&team_usage::TeamUsage| it[Item::Disk].is_exceeded_by(0.0);
         let over = context.metrics().gauge("scheduler/teams_above_disk_limit");
         over.set(table.values().filter(is_over).count() as f64);
-        if **self.view.teams.load() != table {
+        if is_first || **self.view.teams.load() != table {
             let table = Arc::new(table);
             for actor in [leader::NAME, scheduler_api::BATCHES] {
                 context.send_local(&context.node().pid(actor), TeamsChanged(Arc::clone(&table)));

@@ -18,11 +18,23 @@ use crate::state::{Instance, Phase, State, VolumeName, Workload};
 /// The items that a task requests.
 const REQUESTED: [Item; 3] = [Item::UnpreemptibleCpus, Item::UnpreemptibleMem, Item::Disk];
 
+/// The resources of a workload that count if they exceed its definition.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Holdings {
+    /// Those of its tasks and its reservations.
+    All,
+    /// Only its reservations, which outlast its tasks.
+    Reservations,
+}
+
 /// Returns the table with the use of all definitions.
 pub fn with_definitions(table: &UsageTable, state: &State) -> UsageTable {
     let row = |(team, usage): (&String, &TeamUsage)| {
         let specs = workloads_of(state, team).map(|it| (&it.name, it.spec()));
-        (team.clone(), add_definitions(usage, state, specs))
+        (
+            team.clone(),
+            add_definitions(usage, state, Holdings::All, specs),
+        )
     };
     table.iter().map(row).collect()
 }
@@ -44,6 +56,7 @@ pub(crate) fn workloads_of<'a>(
 pub(crate) fn add_definitions<'a>(
     usage: &TeamUsage,
     state: &State,
+    holdings: Holdings,
     specs: impl Iterator<Item = (&'a Name, &'a Spec)>,
 ) -> TeamUsage {
     let (mut total, mut networks) = (usage.clone(), BTreeSet::new());
@@ -53,7 +66,9 @@ pub(crate) fn add_definitions<'a>(
             task_count(name, spec, usage, state),
             spec.task.total_resources(),
         );
-        let held = state.workload(name).map(held_by).unwrap_or_default();
+        let held = state
+            .workload(name)
+            .map_or([0.0; 3], |it| held_by(it, holdings));
         let amounts = amounts(needs);
         for ((item, amount), held) in REQUESTED.into_iter().zip(amounts).zip(held) {
             if usage.counts_services(item) {
@@ -109,7 +124,7 @@ pub(crate) fn check_run(usage: &TeamUsage, state: &State, job: &Workload) -> Res
         return Ok(());
     }
     let specs = workloads_of(state, team).map(|it| (&it.name, it.spec()));
-    let total = add_definitions(usage, state, specs);
+    let total = add_definitions(usage, state, Holdings::All, specs);
     let needs = REQUESTED
         .into_iter()
         .zip(amounts(spec.task.total_resources()));
@@ -133,9 +148,10 @@ const fn amounts(resources: Resources) -> [f64; 3] {
 
 /// Returns the amounts of a workload's instances. Those of an earlier version may be larger than the definition, and
 /// one with volumes keeps its reservation while it is stopped.
-fn held_by(workload: &Workload) -> [f64; 3] {
+fn held_by(workload: &Workload, holdings: Holdings) -> [f64; 3] {
     let of_task = |it: &Instance| {
-        (it.phase != Phase::Idle).then(|| workload.spec_of(it).task.total_resources())
+        (holdings == Holdings::All && it.phase != Phase::Idle)
+            .then(|| workload.spec_of(it).task.total_resources())
     };
     let all = (workload.instances.values()).filter_map(|it| it.reserved.or_else(|| of_task(it)));
     all.fold([0.0; 3], |[cpus, mem, disk], it| {

@@ -96,13 +96,15 @@ impl Storage {
             growers.sort_by(|a, b| b.0.total_cmp(&a.0));
             let mut total: f64 = growers.iter().map(|it| it.0).sum();
             for (growth, grower) in growers {
-                let mut baseline = grower.megabytes - growth;
                 if total > tolerance {
                     let consumers = state.consumers(grower.volume);
                     requests.extend(consumers.into_iter().flat_map(|it| stop(it, grower.volume)));
-                    (total, baseline) = (total - growth, grower.megabytes);
+                    // Its next measurement may still show growth from before the stop, so that one is the baseline.
+                    total -= growth;
+                } else {
+                    self.baselines
+                        .insert(grower.copy.clone(), grower.megabytes - growth);
                 }
-                self.baselines.insert(grower.copy.clone(), baseline);
             }
         }
         requests

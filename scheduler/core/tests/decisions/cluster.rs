@@ -127,8 +127,13 @@ pub(crate) fn command(task: &TaskInfo) -> &str {
     task.command.as_ref().unwrap().value()
 }
 
-fn scheduler(records: &Records, now: Timestamp) -> Scheduler {
-    let config = Config {
+/// Returns the host of an agent. `a0-again` is a new ID of `a0`.
+fn host(agent: &str) -> &str {
+    agent.trim_end_matches("-again")
+}
+
+pub(crate) fn config() -> Config {
+    Config {
         name: "test".to_owned(),
         role: Role::parse("apps").unwrap(),
         principal: None,
@@ -137,8 +142,11 @@ fn scheduler(records: &Records, now: Timestamp) -> Scheduler {
         launch_timeout: Duration::from_secs(300),
         refuse_secrets: None,
         groups: Default::default(),
-    };
-    Scheduler::new(config, records::load(records).unwrap(), now)
+    }
+}
+
+fn scheduler(records: &Records, now: Timestamp) -> Scheduler {
+    Scheduler::new(config(), records::load(records).unwrap(), now)
 }
 
 fn resources(protos: &[messages::v1::Resource]) -> Resources {
@@ -332,7 +340,7 @@ impl Cluster {
         let offer = |(id, free): (&String, &Resources)| Offer {
             id: OfferId { value: id.clone() },
             agent_id: AgentId { value: id.clone() },
-            hostname: id.clone(),
+            hostname: host(id).to_owned(),
             attributes: self.attributes(id),
             resources: free.to_proto(),
             url: self.address(id).map(|it| Url {
@@ -439,7 +447,8 @@ impl Cluster {
     }
 
     fn address(&self, agent: &str) -> Option<SocketAddr> {
-        (!self.routers.is_empty() || self.descriptions.is_some()).then(|| routers::address(agent))
+        (!self.routers.is_empty() || self.descriptions.is_some())
+            .then(|| routers::address(host(agent)))
     }
 
     fn attributes(&self, agent: &str) -> Vec<Attribute> {
@@ -566,7 +575,7 @@ impl Cluster {
             Effect::ListAgents => {
                 let agent = |id: &String| get_agents::Agent {
                     agent_info: AgentInfo {
-                        hostname: id.clone(),
+                        hostname: host(id).to_owned(),
                         id: Some(AgentId { value: id.clone() }),
                         attributes: self.attributes(id),
                         port: self.address(id).map(|it| it.port().into()),

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use extensions::team_usage::{Item, Measured, TeamUsage, UsageTable};
-use scheduler_core::Input;
-use scheduler_core::request::{Change, Request};
+use scheduler_core::request::{Change, Refusal, Request};
 use scheduler_core::spec::Job;
 use scheduler_core::teams::{Storage, with_definitions};
+use scheduler_core::{Input, Scheduler};
 
-use crate::cluster::{Cluster, job, name, put, service};
+use crate::cluster::{Cluster, config, job, name, put, service};
 use crate::group_volumes::{consumer, deploy_all, id_of};
 use crate::networks::{self, member};
 use crate::publishing::{refusal, server};
@@ -69,6 +69,43 @@ fn a_new_limit_stops_nothing_and_allows_changes_that_need_no_more() {
     refusal(&mut cluster, vec![web("new", 4)]);
     cluster.deploy(web("new", 2));
     cluster.deploy(Change::Stop(name("shop/web")));
+}
+
+#[test]
+fn tasks_that_are_ending_make_no_room_for_a_definition_above_the_limit() {
+    let mut cluster = Cluster::new(2);
+    let web = |count| put("shop/web", service("web", count, |_| {}));
+    cluster.deploy(web(4));
+    let each = cluster.workload("shop/web").spec().task.resources.cpus;
+    limit(&mut cluster, Item::UnpreemptibleCpus, 3.0 * each);
+    cluster.loses_calls = true;
+    cluster.start(web(1));
+    assert_eq!(cluster.workload("shop/web").tasks().count(), 4);
+    let mut force = |change| {
+        cluster.request(Request::Deploy {
+            changes: vec![change],
+            force: true,
+            dry_run: false,
+        })
+    };
+    assert!(matches!(force(web(4)), Err(Refusal::Limit(_))));
+    force(web(3)).unwrap();
+}
+
+#[test]
+fn a_new_leader_lets_a_team_shrink_but_not_grow_until_it_knows_the_limits() {
+    let mut cluster = Cluster::new(2);
+    let web = |count| put("shop/web", service("web", count, |_| {}));
+    cluster.deploy(web(2));
+    let mut config = config();
+    config.groups.roles = [("shop".to_owned(), "teams/shop".parse().unwrap())].into();
+    cluster.scheduler = Scheduler::new(config, cluster.scheduler.state().clone(), cluster.now);
+    let answer = cluster.change(vec![web(3)]);
+    assert!(matches!(answer, Err(Refusal::Unavailable(_))), "{answer:?}");
+    cluster.start(put("blog/web", service("web", 1, |_| {})));
+    cluster.start(web(1));
+    cluster.feed(Input::Teams(Arc::default()));
+    cluster.start(put("shop/other", service("other", 3, |_| {})));
 }
 
 #[test]
@@ -140,8 +177,13 @@ fn only_a_volume_that_keeps_growing_above_the_limit_loses_its_writers() {
         (10, 900, 2),
         (20, 950, 2),
         (21, 960, 1),
-        (30, 960, 1),
+        // The logger was started again, and the first measurement after its stop may be of its former task.
+        (30, 1100, 2),
+        (30, 1200, 1),
     ] {
+        if logs == 1100 {
+            cluster.deploy(Change::Scale(name("shop/logger"), 1));
+        }
         let sizes = [("data", data), ("logs", logs)];
         let volumes = sizes.map(|(it, size)| (id_of(&cluster, it).to_string(), size << 20));
         let measured = Measured {

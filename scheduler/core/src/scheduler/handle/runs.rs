@@ -31,7 +31,7 @@ pub(crate) fn advance(store: &mut Store, name: &Name, turn: &mut Turn<'_, '_>) -
 /// Checks a requested run against the limits of the job's team.
 pub(crate) fn check_team(store: &Store, settings: &Settings, name: &Name) -> Result<(), Refusal> {
     let job = store.workload(name).filter(|it| it.spec().job().is_some());
-    match job.zip(settings.team_usage(name.top_group())) {
+    match job.zip(settings.team_usage(name.top_group())?) {
         Some((job, usage)) => teams::check_run(usage, store, job).map_err(Refusal::Limit),
         None => Ok(()),
     }

@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use extensions::team_usage::{TeamUsage, UsageTable};
 use group_network::Subnet;
-use model::Role;
 use model::uploads::Upload;
+use model::{Role, teams};
 
 use crate::Name;
 use crate::proxy::ProxyConfig;
+use crate::request::Refusal;
 use crate::scheduler::Changed;
 use crate::spec::Task;
 use crate::state::{Owner, State, Volume, VolumeName};
@@ -51,10 +52,23 @@ pub struct Groups {
 pub(crate) struct Settings {
     config: Config,
     roles: BTreeSet<Role>,
-    /// The latest table of teams, without the use of definitions.
-    teams: Arc<UsageTable>,
+    /// The latest table of teams, without the use of definitions. `None` while a new leader waits for the first one.
+    teams: Option<Arc<UsageTable>>,
     evicted_uploads: Arc<BTreeSet<Upload>>,
     changes: BTreeSet<Changed>,
+}
+
+impl Groups {
+    /// Returns whether a top-level group has the role of the team with its name.
+    pub fn is_team(&self, group: &str) -> bool {
+        let role = self.roles.get(group);
+        role.is_some_and(|it| teams::of_role(it.as_str()) == Some(group))
+    }
+
+    /// Returns whether any group is a team.
+    pub fn has_teams(&self) -> bool {
+        self.roles.keys().any(|it| self.is_team(it))
+    }
 }
 
 impl Config {
@@ -82,8 +96,8 @@ impl Settings {
     pub(crate) fn new(config: Config, state: &State) -> Self {
         Self {
             roles: config.roles(state),
+            teams: (!config.groups.has_teams()).then(Arc::default),
             config,
-            teams: Arc::default(),
             evicted_uploads: Arc::default(),
             changes: BTreeSet::new(),
         }
@@ -109,11 +123,17 @@ impl Settings {
     }
 
     pub(crate) fn set_teams(&mut self, teams: Arc<UsageTable>) {
-        self.teams = teams;
+        self.teams = Some(teams);
     }
 
-    pub(crate) fn team_usage(&self, team: &str) -> Option<&TeamUsage> {
-        self.teams.get(team)
+    /// Returns a team's row, if it has one. Refuses while the team's limits are unknown.
+    pub(crate) fn team_usage(&self, team: &str) -> Result<Option<&TeamUsage>, Refusal> {
+        match &self.teams {
+            None if self.config.groups.is_team(team) => Err(Refusal::Unavailable(format!(
+                "the scheduler has not read the limits of the team '{team}' from the master yet: try again"
+            ))),
+            table => Ok(table.as_ref().and_then(|it| it.get(team))),
+        }
     }
 
     pub(crate) fn set_evicted_uploads(&mut self, uploads: Arc<BTreeSet<Upload>>) {
