@@ -352,6 +352,21 @@ fn a_successor_waits_for_proof_of_the_end_also_under_another_name() {
 }
 
 #[test]
+fn a_consumer_starts_if_its_agent_returns_with_a_new_id_and_without_its_placeholder() {
+    let cluster = &mut Cluster::new(1);
+    cluster.descriptions = Some(Default::default());
+    deploy_all(cluster, vec![consumer("web", 1, &["html"])]);
+    let data = id_of(cluster, "html");
+    cluster.cut_off("a0");
+    cluster.end(&task_of(cluster, "web"), TaskState::TaskGone);
+    let total = cluster.take_out("a0");
+    let kept = total.filter(|it| it.persistence_id().is_none_or(|id| id == data.as_str()));
+    cluster.free.insert("a0-again".to_owned(), kept);
+    cluster.pass(60);
+    assert_eq!((cluster.count("web"), id_of(cluster, "html")), (1, data));
+}
+
+#[test]
 fn each_consumer_keeps_its_place_and_follows_the_volume_to_a_new_agent_id() {
     with_and_without_failovers(1, |cluster| {
         deploy_all(

@@ -55,12 +55,13 @@ impl VolumeHandler<'_> {
             // A task that has never been heard of may still run under the agent's former ID.
             let has_singleton = matches!(volume.name.owner, Owner::Instance(..))
                 && consumers.any(|it| it.spec().service().is_some_and(Service::is_singleton));
-            if agents.lacks(&copy) && self.store.is_at_rest(&volume) {
+            let is_at_rest = self.store.is_at_rest(&volume);
+            if agents.lacks(&copy) && is_at_rest {
                 self.store
                     .edit_copy(&copy.id, |it| it.state = CopyState::Discarded);
                 self.store.settle(&volume.name.owner, turn.now);
-            } else if copy.is_empty()
-                && !has_singleton
+            } else if (copy.is_empty() && !has_singleton
+                || volume.name.is_placeholder() && is_at_rest)
                 && agents.listed() > copy.since
                 && agents.was_replaced(&copy.agent)
             {
