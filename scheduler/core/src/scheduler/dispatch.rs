@@ -255,7 +255,7 @@ impl Scheduler {
             settings: &self.settings,
             ports: &self.ports,
         };
-        deployer.review_images(&self.agents, &mut self.images, turn);
+        deployer.review_images(&self.agents, &self.session, &mut self.images, turn);
     }
 
     pub(super) fn network_handler(&mut self) -> NetworkHandler<'_> {

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use extensions::image_settings::{self, ImageSettings};
 use extensions::images::{FilesId, HealthCheck, Test, Timing};
 use messages::v1::{TaskInfo, TaskState};
-use scheduler_core::request::Change;
+use scheduler_core::Input;
+use scheduler_core::request::{Change, Request};
 use scheduler_core::spec::{Container, Count, Engine, ImageRules, Restart, Service, Spec};
 use scheduler_core::state::{Obstacle, Outcome};
 
@@ -103,6 +104,38 @@ fn only_a_pull_brings_a_pushed_image_and_a_rollback_brings_the_former_one() {
 
     cluster.deploy(Change::Rollback(name("app"), None));
     assert_eq!(images(cluster), ["app:1@a"; 3]);
+}
+
+#[test]
+fn a_rollback_looks_up_the_image_of_a_version_that_never_got_one() {
+    let cluster = &mut cluster(1);
+    registry(cluster).push("app:2", "b");
+    registry(cluster).silent.insert(routers::address("a0"));
+    cluster.start(app("app:1", "one", 1));
+    let first = cluster.workload("app").current.version;
+    let superseding = Request::Deploy {
+        changes: vec![app("app:2", "two", 1)],
+        force: true,
+        dry_run: false,
+    };
+    cluster.request(superseding).unwrap();
+    registry(cluster).silent.clear();
+    cluster.pass(30);
+    assert_eq!(images(cluster), ["app:2@b"]);
+    cluster.deploy(Change::Rollback(name("app"), Some(first)));
+    assert_eq!(images(cluster), ["app:1@a"]);
+}
+
+#[test]
+fn a_list_that_has_failed_during_an_outage_of_the_master_costs_no_digest() {
+    let cluster = &mut cluster(1);
+    cluster.feed(Input::Disconnected);
+    cluster.feed(Input::Agents(None));
+    cluster.start(app("app:1", "one", 1));
+    cluster.pass(1);
+    cluster.feed(Input::Subscribed("F".into()));
+    cluster.pass(30);
+    assert_eq!(images(cluster), ["app:1@a"]);
 }
 
 #[test]

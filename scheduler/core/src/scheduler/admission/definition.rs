@@ -139,8 +139,18 @@ impl Admission<'_> {
         let mut spec = revision.spec.clone();
         keep(&mut spec, workload.spec());
         check_volumes(workload, &spec.as_written().task, true)?;
+        // A version that was superseded while it waited for its image still needs one.
+        let lacks_image = images::missed_lookup(workload, revision);
+        if lacks_image {
+            spec = self.with_known_image(name, spec);
+        }
         let mut next = self.next_version(name, spec, edits)?;
-        edits.gates.insert(name.clone(), Gates::default());
+        let gates = Gates {
+            image: (lacks_image && next.spec.task.resolved_image().is_none())
+                .then_some(ImageGate::Find),
+            ..Gates::default()
+        };
+        edits.gates.insert(name.clone(), gates);
         edits.rolled_back.insert(name.clone());
         // After a restart, two configurations have the same definition, and `next_version` may have chosen the other.
         let has_finished = workload.finished_with(revision.config).next().is_some();

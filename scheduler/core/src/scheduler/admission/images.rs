@@ -3,7 +3,7 @@
 use super::{Admission, Edits};
 use crate::Name;
 use crate::spec::Spec;
-use crate::state::{ImageGate, Revision, Stage, State, Workload};
+use crate::state::{ImageGate, Outcome, Revision, Stage, State, Workload};
 
 impl Admission<'_> {
     /// Gives a definition the image that its workload has for the same tag. So only a request brings a newer one.
@@ -44,6 +44,15 @@ pub(super) fn gate_of_restart(old: &Workload, next: &Revision, edits: &Edits) ->
         ImageGate::Refresh => Some(ImageGate::RefreshAndRestart),
         other => Some(other),
     }
+}
+
+/// Returns whether a version has ended before its image was looked up.
+pub(super) fn missed_lookup(workload: &Workload, revision: &Revision) -> bool {
+    revision.spec.can_resolve_image()
+        && revision.spec.task.resolved_image().is_none()
+        && revision.unresolved.is_none()
+        && workload.outcomes.get(&revision.version) == Some(&Outcome::Cancelled)
+        && workload.tasks().all(|it| it.config != revision.config)
 }
 
 /// Lets all versions that replace instances wait, if any of the request waits for its image.

@@ -12,7 +12,9 @@ use crate::Timestamp;
 use crate::access::Identity;
 use crate::placement::Constraints;
 use crate::scheduler::Turn;
-use crate::scheduler::parts::{Agents, ImageRequests, ListState, Question, Reply, Settings, Store};
+use crate::scheduler::parts::{
+    Agents, ImageRequests, ListState, Question, Reply, Session, Settings, Store,
+};
 use crate::spec::Engine;
 use crate::state::{Agent, Workload};
 
@@ -39,6 +41,7 @@ pub(super) enum Finding {
 pub(super) struct Lookup<'a> {
     pub(super) store: &'a Store,
     pub(super) agents: &'a Agents,
+    pub(super) session: &'a Session,
     pub(super) settings: &'a Settings,
     pub(super) requests: &'a mut ImageRequests,
     pub(super) workload: &'a Workload,
@@ -67,6 +70,21 @@ impl<'a> Lookup<'a> {
         self.agents.listed() < asked && (asked - LIST_TIMEOUT..asked + LIST_TIMEOUT).contains(&now)
     }
 
+    /// Returns whether the requests for the list may have failed only because there was no master.
+    fn may_get_list(&self) -> bool {
+        let resumed = self
+            .session
+            .resumed()
+            .filter(|_| self.session.is_subscribed());
+        resumed.is_none_or(|it| !self.agents.was_asked_since(it))
+    }
+
+    /// Returns whether only an offer has told of an agent. Offers name no release.
+    fn is_unlisted(&self, agent: &Agent) -> bool {
+        let known = self.agents.get(&agent.id);
+        agent.release.is_none() && known.is_some_and(|it| it.resources.is_none())
+    }
+
     fn find(&mut self, mode: Mode, turn: &mut Turn<'_, '_>) -> Finding {
         let unresolved = |reason: String| Finding::Unresolved(Some(reason));
         let (capable, old): (Vec<_>, Vec<_>) = (self.candidates().into_iter())
@@ -74,10 +92,13 @@ impl<'a> Lookup<'a> {
         // An agent that has just joined has no known release.
         let old = (old.iter()).find(|it| it.release.is_some() || capable.is_empty());
         match (self.agents.list_state(), old) {
+            (ListState::Refused, _) if self.may_get_list() => {
+                return Finding::Waiting("once the master answers".to_owned());
+            }
             (ListState::Refused, _) => {
                 return unresolved("the master doesn't list its agents".to_owned());
             }
-            (_, Some(_)) if self.awaits_list(turn.now) => {
+            (_, Some(old)) if self.awaits_list(turn.now) || self.is_unlisted(old) => {
                 return Finding::Waiting("once an agent is ready".to_owned());
             }
             // During an upgrade, it must still be able to run on all its agents.

@@ -182,6 +182,11 @@ impl Agents {
         self.changes.insert(Changed::Agents);
     }
 
+    /// Returns whether a request for the list has begun at `time` or later, and has ended.
+    pub(crate) fn was_asked_since(&self, time: Timestamp) -> bool {
+        !self.is_listing && self.requested >= time
+    }
+
     /// Asks the master for the list as soon as the interval allows.
     pub(crate) fn request_list(&mut self, turn: &mut Turn<'_, '_>) {
         self.was_polled = true;
