@@ -14,7 +14,7 @@ use super::{OptionError, unfit};
 pub(crate) const FLAGS: &[Flag] = &[
     Flag::path(
         "docker_certs_dir",
-        "Directory with a subdirectory HOST[:PORT] for each registry that has its own authority\n\
+        "Directory with a subdirectory HOST[:PORT] for each registry that has a private CA\n\
          (NAME.crt) or needs a client certificate (NAME.cert and NAME.key).",
     )
     .default("/etc/docker/certs.d"),

@@ -19,8 +19,8 @@ use crate::text_file;
 
 pub(crate) const ROLES_FLAG: Flag = Flag::bool(
     "certificate_roles",
-    "Take a message only if the role in its sender's certificate may send it: server,\n\
-     agent or framework. Needs LIBPROCESS_SSL_REQUIRE_SENDER_CERT=true.",
+    "Authorize each message by the role in the sender's certificate: server, agent\n\
+     or framework. Needs LIBPROCESS_SSL_REQUIRE_SENDER_CERT=true.",
 )
 .default("false");
 

@@ -80,13 +80,13 @@ const FLAGS: &[Flag] = &[
     ),
     Flag::text(
         "public_url",
-        "Address at which browsers reach the scheduler's pages behind a proxy, such as\n\
-         https://example.com/services/. The master's pages link to it.",
+        "URL of the scheduler's web UI behind a reverse proxy, such as\n\
+         https://example.com/services/. The master's web UI links to it.",
     ),
     Flag::text(
         "master_public_url",
-        "Address at which browsers reach the master's pages behind a proxy. The\n\
-         scheduler's pages link to it.",
+        "URL of the master's web UI behind a reverse proxy. The scheduler's web UI links\n\
+         to it.",
     ),
     Flag::path(
         "http_credentials",
