@@ -31,7 +31,7 @@ fn the_guide_makes_a_cluster_that_lasts() {
     production.follow("Set up alerts", &machines);
     Guide::read("docs/operate/monitoring.md").follow("Give Prometheus a login", &machines);
     Guide::read(MEMBERSHIP).follow("Tokens", &machines);
-    Guide::read("docs/operate/security.md").follow("Security", &machines);
+    Guide::read("docs/operate/security.md").follow("Check who can get in", &machines);
     guards::check(&machines);
     laptop.run("mesos teams add shop");
 
