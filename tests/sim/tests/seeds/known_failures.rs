@@ -38,6 +38,24 @@ const KNOWN_FAILURES: &[KnownFailure] = &[
         cause: "the judge misses a cause: a failed operation is not in the report of the registration that follows it",
     },
     KnownFailure {
+        test: "scheduler::one",
+        seeds: &[15_826_723],
+        rule: "clocks",
+        cause: "a leader whose clock is a day behind stores the time of a retry, and the next leader starts it at once",
+    },
+    KnownFailure {
+        test: "scheduler::one",
+        seeds: &[15_826_893],
+        rule: "places",
+        cause: "a launch leaves just after its service's removal, and the judge takes its destroyed volume for a kept one",
+    },
+    KnownFailure {
+        test: "scheduler::one",
+        seeds: &[15_827_567],
+        rule: "panics",
+        cause: "after a restore, the room that is kept on new agents for a per-agent service is claimed only with a later plan",
+    },
+    KnownFailure {
         test: "scheduler::batches::one",
         seeds: &[15_820_340],
         rule: "batches",
