@@ -111,7 +111,7 @@ const KNOWN_FAILURES: &[KnownFailure] = &[
     },
     KnownFailure {
         test: "scheduler::images::one",
-        seeds: &[142, 15_820_136],
+        seeds: &[142, 15_820_136, 17_560_087],
         rule: "images",
         cause: "a scheduler that is cut off from its master unawares gets no list of agents, so a first version runs without a digest",
     },
