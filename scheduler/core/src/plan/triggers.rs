@@ -1,9 +1,19 @@
 //! The times at which runs of a job become due.
 
+use std::iter::successors;
+use std::ops::Range;
+use std::time::Duration;
+
 use super::runs::MAX_ACTIVE_RUNS;
 use crate::Timestamp;
 use crate::spec::{Job, Schedule, Times, Trigger};
-use crate::state::{FinishedRun, RunResult, Runs};
+use crate::state::{FinishedRun, Run, RunResult, Runs};
+
+/// Number of a schedule's times that are counted one by one. Each further second counts as one.
+const MAX_COUNTED_TIMES: usize = 1000;
+
+/// Number of triggered runs that a lost state may have had, if the job resumes. Such a run finds its progress by its number.
+const MAX_LOST_TRIGGERS: u64 = 100;
 
 impl Runs {
     /// Takes a new definition of a job. `before` is the former one, unless the job is new.
@@ -116,8 +126,7 @@ impl Runs {
                     Some(most) => times.after(now - most).filter(|due| *due <= now),
                     None => Some(missed),
                 };
-                self.remaining = self.remaining.map(|count| count.saturating_sub(1));
-                self.next = times.after(now).filter(|_| self.remaining != Some(0));
+                self.pass(&times, now);
                 let number = self.add(due.unwrap_or(missed), None);
                 match due {
                     Some(_) => None,
@@ -126,4 +135,48 @@ impl Runs {
             }
         }
     }
+
+    /// Counts the times until `now` as one run of the schedule.
+    fn pass(&mut self, times: &Times, now: Timestamp) {
+        self.remaining = self.remaining.map(|count| count.saturating_sub(1));
+        self.next = times.after(now).filter(|_| self.remaining != Some(0));
+    }
+
+    /// Gives up the numbers that a later state may have used in the time `lost`. If a run must start only once, returns
+    /// the numbers of the scheduled runs that are due, and that the later state may have started.
+    pub(crate) fn leave_to_lost_state(&mut self, job: &Job, lost: &Range<Timestamp>) -> Vec<u64> {
+        if job.resume {
+            self.total += MAX_LOST_TRIGGERS;
+        }
+        let Some(times) = self.times(job) else {
+            return Vec::new();
+        };
+        let starts_once = job.retries == 0 && !job.resume;
+        if let Some(missed) = self.next.filter(|it| starts_once && *it < lost.end) {
+            self.pass(&times, lost.end);
+            self.add(missed, None);
+        }
+        if self.next.is_some() {
+            self.total += most_runs(&times, lost.start.max(self.scheduled)..lost.end);
+        }
+        // The time of a triggered run is that of its request.
+        let is_scheduled =
+            |due| due == self.scheduled || times.after(due - Duration::from_millis(1)) == Some(due);
+        let may_have_run =
+            |it: &&Run| it.launches == 0 && it.due < lost.end && is_scheduled(it.due);
+        let doubtful = self
+            .active
+            .iter()
+            .filter(|it| starts_once && may_have_run(it));
+        doubtful.map(|it| it.number).collect()
+    }
+}
+
+/// Returns the highest number of runs that a schedule can have caused in a span of time.
+fn most_runs(times: &Times, span: Range<Timestamp>) -> u64 {
+    let all = successors(times.after(span.start), |it| times.after(*it));
+    let mut within = all.take_while(|it| *it < span.end);
+    let counted = within.by_ref().take(MAX_COUNTED_TIMES).count() as u64;
+    let rest = within.next().map(|it| span.end.since(it).as_secs() + 1);
+    counted + rest.unwrap_or(0)
 }

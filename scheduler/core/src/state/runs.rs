@@ -23,7 +23,7 @@ pub struct Runs {
     pub active: Vec<Run>,
     /// The latest runs that have ended, oldest first.
     pub history: VecDeque<FinishedRun>,
-    /// Number of runs that have ever become due.
+    /// Number of runs that have ever become due, with those that a restore may have lost.
     pub total: u64,
     /// Number of successful runs.
     pub successes: u64,
@@ -99,6 +99,6 @@ pub enum RunResult {
     Failed(String),
     /// A user has killed it.
     Killed,
-    /// It would have started too late.
+    /// It would have started too late, or may have started before a restore.
     Skipped,
 }

@@ -13,7 +13,7 @@ use messages::v1::TaskState;
 use messages::v1::task_status::Reason;
 use model::{AgentId, Role, TaskId};
 
-use super::{volume_mounts, volume_moves};
+use super::{runs, volume_mounts, volume_moves};
 use crate::Timestamp;
 use crate::event::Event;
 use crate::scheduler::parts::{Agents, KnownAgent, LaunchQueue, Presence, Session, Store};
@@ -50,6 +50,7 @@ pub(super) fn look_for_unknown_tasks(store: &mut Store, turn: &mut Turn<'_, '_>)
     // `until` is unset only at the start of a search, so moves that begin later are kept.
     if store.restored.as_ref().is_some_and(|it| it.until.is_none()) {
         volume_moves::forget_all(store);
+        runs::skip_lost(store, turn);
         // A task that was only launched at the time of this state has probably run since.
         for (workload, instance) in store.instances_of(store.workloads.keys()) {
             store.edit_instance(&workload.name, &instance.id, Instance::mark_started);

@@ -28,6 +28,20 @@ pub(crate) fn advance(store: &mut Store, name: &Name, turn: &mut Turn<'_, '_>) -
     Some(())
 }
 
+/// Keeps a restored state from repeating the scheduled runs of the lost one, and from using their numbers again.
+pub(super) fn skip_lost(store: &mut Store, turn: &mut Turn<'_, '_>) {
+    let lost = store.time_of_lost_state(turn.now);
+    for (name, workload) in store.workloads.clone().iter() {
+        if let Some(job) = workload.spec().job()
+            && let Some(edited) = store.edit(name)
+        {
+            for number in edited.runs.leave_to_lost_state(job, &lost) {
+                finish(store, name, number, RunResult::Skipped, turn);
+            }
+        }
+    }
+}
+
 /// Checks a requested run against the limits of the job's team.
 pub(crate) fn check_team(store: &Store, settings: &Settings, name: &Name) -> Result<(), Refusal> {
     let job = store.workload(name).filter(|it| it.spec().job().is_some());

@@ -1,5 +1,7 @@
 //! The IDs of new tasks. None may be that of a task which a later state, now lost, has launched.
 
+use std::ops::Range;
+
 use model::TaskId;
 
 use crate::scheduler::parts::Store;
@@ -15,6 +17,8 @@ pub(super) struct LaunchTimes {
     has_launched: bool,
     /// The task ID of a run that was due before this time may be taken: by a lost state, or before the clock was set back.
     ids_used_until: Timestamp,
+    /// The time from the latest launch that this leader has inherited to its election.
+    unseen: Range<Timestamp>,
 }
 
 impl LaunchTimes {
@@ -22,6 +26,7 @@ impl LaunchTimes {
         Self {
             has_launched: false,
             ids_used_until: now.max(Timestamp(last_inherited.0 + 1)),
+            unseen: last_inherited..now,
         }
     }
 
@@ -40,6 +45,13 @@ impl Store {
 
     pub(crate) fn has_launched(&self) -> bool {
         self.launch_times.has_launched
+    }
+
+    /// Returns the time in which a lost state may have launched tasks.
+    pub(crate) fn time_of_lost_state(&self, now: Timestamp) -> Range<Timestamp> {
+        let unseen = &self.launch_times.unseen;
+        // The clock may have been set back since the election.
+        unseen.start..unseen.end.min(now)
     }
 
     /// Returns the number in the ID of an instance's next task.
