@@ -154,8 +154,15 @@ fn the_address_is_given_back_when_the_agent_or_the_machine_dies() {
     let hanging = fs::read_to_string(site.networks.path("plugins/hanging")).unwrap();
     wait_for_end(hanging.trim().parse().unwrap());
 
-    site.launch_in_net("rebooted", "while kill -0 $PPID; do sleep 0.1; done");
+    // A shell that began after its executor's end would take process 1 for its parent, and never end.
+    let begun = site.networks.path("plugins/begun");
+    let command = format!(
+        "touch {}; while kill -0 $PPID; do sleep 0.1; done",
+        begun.display()
+    );
+    site.launch_in_net("rebooted", &command);
     let status = site.scheduler.wait_for_state("rebooted", "TASK_RUNNING");
+    leftovers::wait_for_none(|| Vec::from_iter((!begun.exists()).then(|| "no shell".to_owned())));
     site.agent.kill();
     let executor = status["container_status"]["executor_pid"].as_i64().unwrap();
     kill_process(
