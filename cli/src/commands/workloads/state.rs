@@ -68,7 +68,8 @@ pub(crate) enum Command {
     Adopt {
         /// The service, or a group. Its definition should be the one that the tasks run.
         name: Name,
-        /// Gives it an instance on this unknown volume instead. Repeat it for each of its paths.
+        /// Gives it an instance on this unknown volume instead. Repeat it for each of its paths. Tasks on another
+        /// copy of the volume are stopped.
         #[arg(long = "volume", value_name = "ID")]
         volumes: Vec<String>,
     },

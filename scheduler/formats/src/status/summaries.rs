@@ -321,8 +321,8 @@ fn word_advice(workload: &Workload, state: &State, obstacle: &Obstacle) -> Optio
         }
         Obstacle::UnknownVolume(id) => {
             return Some(format!(
-                "`mesos state adopt {name} --volume={id}` uses it, and `mesos abandon {name}` goes on without it. \
-                 First look at `mesos volumes`: after a move, it may be an old or unfinished copy."
+                "`mesos state adopt {name} --volume={id}` uses it, and stops the tasks on the volume's other copy, if any. \
+                 `mesos abandon {name}` goes on without it. First look at `mesos volumes`: after a move, it may be an old or unfinished copy."
             ));
         }
         _ => {}
