@@ -142,6 +142,42 @@ fn a_restore_without_the_key_lists_the_secrets_and_a_newer_volume_is_adopted() {
 }
 
 #[test]
+fn a_restore_repeats_no_run_of_a_scheduled_job() {
+    let mut site = ServiceCluster::start(28_800);
+    let [folder, export, log] = ["scheduler", "state.json", "runs"].map(|it| site.path(it));
+    let runs = || -> Vec<String> {
+        let text = fs::read_to_string(&log).unwrap_or_default();
+        text.lines().map(String::from).collect()
+    };
+    let wait_for_two_more_runs = |site: &ServiceCluster| {
+        let before = runs().len();
+        eventually("the job runs twice", || {
+            site.get("/v1/workloads/tick");
+            runs().len() >= before + 2
+        });
+    };
+    let job = format!("job: tick\nschedule: R//PT1S\ncommand: echo $MESOS_JOB_RUN >> {log}");
+    site.deploy(0, &job);
+    site.mesos(0, &format!("state export {folder} --output={export}"), "");
+    wait_for_two_more_runs(&site);
+    // No task is left that the restored scheduler would wait for.
+    site.mesos(0, "remove tick", "");
+
+    site.stop_scheduler();
+    let restore = format!("state restore {export} --work_dir={folder} --force");
+    site.mesos(0, &restore, "");
+    site.replace_scheduler("scheduler", &[]);
+    eventually("a run is skipped", || {
+        let job = site.get("/v1/workloads/tick");
+        job.to_string().contains("skipped")
+    });
+    wait_for_two_more_runs(&site);
+    let numbers = runs();
+    let distinct: BTreeSet<_> = numbers.iter().collect();
+    assert_eq!(distinct.len(), numbers.len(), "{numbers:?}");
+}
+
+#[test]
 fn a_scheduler_that_cannot_take_over_is_unhealthy() {
     let mut cluster = Cluster::master(&[]);
     cluster.kill_master();
