@@ -11,10 +11,7 @@ struct KnownFailure {
     cause: &'static str,
 }
 
-const ADOPTION_STOPS_TASKS: &str =
-    "adopting a copy stops the tasks on the volume's other copy, and the advice doesn't say so";
-
-const UNFINISHED_COPY_IS_ADOPTED: &str = "after a restore, the copy of an interrupted move looks like one of release 1.13, and a user may adopt it";
+const UNFINISHED_COPY_IS_ADOPTED: &str = "after a restore, the copy of an interrupted move looks like one of release 1.13, so the advice offers it in place of the copy in use";
 
 const RUN_ID_IS_REPEATED: &str = "a leader whose clock was ahead has made a run that a restored state makes again, with the same ID";
 
@@ -71,13 +68,13 @@ const KNOWN_FAILURES: &[KnownFailure] = &[
         test: "scheduler::group_volumes::one",
         seeds: &[15_820_009, 15_820_287, 15_820_705, 15_820_793, 17_460_046],
         rule: "doubt",
-        cause: ADOPTION_STOPS_TASKS,
+        cause: UNFINISHED_COPY_IS_ADOPTED,
     },
     KnownFailure {
         test: "scheduler::group_volumes::one",
         seeds: &[15_820_224],
         rule: "restores",
-        cause: ADOPTION_STOPS_TASKS,
+        cause: UNFINISHED_COPY_IS_ADOPTED,
     },
     KnownFailure {
         test: "scheduler::group_volumes::one",
@@ -95,7 +92,7 @@ const KNOWN_FAILURES: &[KnownFailure] = &[
         test: "scheduler::images::one",
         seeds: &[15_820_009, 17_560_130],
         rule: "doubt",
-        cause: ADOPTION_STOPS_TASKS,
+        cause: UNFINISHED_COPY_IS_ADOPTED,
     },
     KnownFailure {
         test: "scheduler::images::one",
@@ -173,13 +170,13 @@ const KNOWN_FAILURES: &[KnownFailure] = &[
         test: "scheduler::project::one",
         seeds: &[850_055],
         rule: "restores",
-        cause: ADOPTION_STOPS_TASKS,
+        cause: UNFINISHED_COPY_IS_ADOPTED,
     },
     KnownFailure {
         test: "scheduler::project::one",
         seeds: &[850_849, 851_118, 15_820_287],
         rule: "doubt",
-        cause: ADOPTION_STOPS_TASKS,
+        cause: UNFINISHED_COPY_IS_ADOPTED,
     },
     KnownFailure {
         test: "scheduler::project::one",

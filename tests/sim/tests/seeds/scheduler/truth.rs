@@ -402,15 +402,6 @@ impl Truth {
         asked.any(|it| it >= task.sent.min(self.horizon()))
     }
 
-    /// Returns whether the operator has chosen another copy of a task's volume, which asks for the task's stop.
-    pub fn is_displaced(&self, task: &Task) -> bool {
-        let since = task.sent.min(self.horizon());
-        task.launch.volumes().any(|own| {
-            let mut others = self.volumes.iter().filter(|(id, _)| *id != own);
-            others.any(|(_, it)| it.name == self.volumes[own].name && it.chosen >= Some(since))
-        })
-    }
-
     /// Returns whether a task has been launched on a copy of this volume.
     pub fn is_old_copy(&self, id: &str) -> bool {
         let mut copies = self.copies.iter();

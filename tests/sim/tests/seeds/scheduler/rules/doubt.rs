@@ -69,7 +69,6 @@ pub(super) fn is_groundless(
     let has_reason = victim.ending.is_some()
         || victim.is_sick
         || truth.is_stopped_for_move(victim)
-        || truth.is_displaced(victim)
         || victim.launch.program.flaw != Flaw::None
         || truth.was_removed_since(workload, victim.sent)
         || truth.agents[victim.launch.agent]

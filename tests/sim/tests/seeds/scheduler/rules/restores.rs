@@ -31,7 +31,7 @@ fn is_replaced(task: &Task, truth: &Truth) -> bool {
 
 impl Restores {
     fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
-        if !truth.is_forgotten(victim) || victim.ending.is_some() || truth.is_displaced(victim) {
+        if !truth.is_forgotten(victim) || victim.ending.is_some() {
             return None;
         }
         let (workload, id) = (victim.workload(), &victim.launch.task);
