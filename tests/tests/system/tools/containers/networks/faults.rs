@@ -130,17 +130,28 @@ fn the_address_is_given_back_when_a_plugin_fails_or_hangs() {
 }
 
 #[test]
+fn the_address_is_given_back_when_a_plugin_hangs_after_its_agent_has_died() {
+    let mut site = CniCluster::with_scripts(&["--launcher=posix"]);
+    site.script("after-ADD", &format!("{KILL_AGENT}; {HANG}"));
+    site.launch_in_net("hanging", "true");
+    // Only the next agent gets a short timeout, which a plugin that works may exceed on a busy machine.
+    site.agent
+        .restart_with(&["--network_cni_plugin_timeout=5secs"]);
+    assert_has(&site.end_of("hanging"), "TASK_LOST");
+    site.assert_nothing_is_left();
+    let hanging = fs::read_to_string(site.networks.path("plugins/hanging")).unwrap();
+    wait_for_end(hanging.trim().parse().unwrap());
+}
+
+#[test]
 fn the_address_is_given_back_when_the_agent_or_the_machine_dies() {
     // Cgroups would outlive the pretended reboot.
-    let flags = ["--launcher=posix", "--network_cni_plugin_timeout=5secs"];
-    let mut site = CniCluster::with_scripts(&flags);
+    let mut site = CniCluster::with_scripts(&["--launcher=posix"]);
     // The plugin goes on when the next agent has begun to recover, which must not give the address back before it is
     // taken.
     let outlive = format!("{KILL_AGENT}; sleep 1");
-    let hang = format!("{KILL_AGENT}; {HANG}");
     for (step, script, state) in [
         ("before-ADD", outlive.as_str(), "TASK_LOST"),
-        ("after-ADD", hang.as_str(), "TASK_LOST"),
         ("before-DEL", "kill -9 $PPID; exit 1", "TASK_FINISHED"),
         ("after-DEL", KILL_AGENT, "TASK_FINISHED"),
     ] {
@@ -151,8 +162,6 @@ fn the_address_is_given_back_when_the_agent_or_the_machine_dies() {
         assert_has(&site.end_of(step), state);
         site.assert_nothing_is_left();
     }
-    let hanging = fs::read_to_string(site.networks.path("plugins/hanging")).unwrap();
-    wait_for_end(hanging.trim().parse().unwrap());
 
     // A shell that began after its executor's end would take process 1 for its parent, and never end.
     let begun = site.networks.path("plugins/begun");
