@@ -27,8 +27,16 @@ const MIN_TOLERANCE_MEGABYTES: f64 = 64.0;
 #[derive(Debug, Default)]
 pub struct Storage {
     measured: BTreeMap<SocketAddr, Measured>,
-    /// The least size of each copy since its team has exceeded its limit, or since its writers were stopped.
-    baselines: BTreeMap<VolumeId, f64>,
+    baselines: BTreeMap<VolumeId, Baseline>,
+}
+
+/// The size from which a copy's growth is counted, in megabytes.
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Baseline {
+    /// The least size since its team has exceeded its limit, or since its writers were stopped.
+    Least(f64),
+    /// The size at which its writers were stopped. The next other size may be their work, so it counts as no growth.
+    StoppedAt(f64),
 }
 
 /// A copy without a size, of a team above its limit.
@@ -88,23 +96,26 @@ impl Storage {
             let limit = table.get(team).and_then(|it| it[Item::Disk].limit);
             let tolerance =
                 (TOLERANCE_FRACTION * limit.unwrap_or(0.0)).max(MIN_TOLERANCE_MEGABYTES);
-            let growth = |it: &Grower<'_>| {
-                let baseline = former.get(it.copy).copied().unwrap_or(it.megabytes);
-                (it.megabytes - baseline).max(0.0)
+            let growth = |it: &Grower<'_>| match former.get(it.copy) {
+                Some(Baseline::Least(least)) => (it.megabytes - least).max(0.0),
+                Some(Baseline::StoppedAt(_)) | None => 0.0,
             };
             let mut growers: Vec<_> = growers.iter().map(|it| (growth(it), it)).collect();
             growers.sort_by(|a, b| b.0.total_cmp(&a.0));
             let mut total: f64 = growers.iter().map(|it| it.0).sum();
             for (growth, grower) in growers {
-                if total > tolerance {
+                let stopped = Baseline::StoppedAt(grower.megabytes);
+                let baseline = if total > tolerance {
                     let consumers = state.consumers(grower.volume);
                     requests.extend(consumers.into_iter().flat_map(|it| stop(it, grower.volume)));
-                    // Its next measurement may still show growth from before the stop, so that one is the baseline.
                     total -= growth;
+                    stopped
+                } else if former.get(grower.copy) == Some(&stopped) {
+                    stopped
                 } else {
-                    self.baselines
-                        .insert(grower.copy.clone(), grower.megabytes - growth);
-                }
+                    Baseline::Least(grower.megabytes - growth)
+                };
+                self.baselines.insert(grower.copy.clone(), baseline);
             }
         }
         requests

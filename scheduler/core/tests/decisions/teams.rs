@@ -194,7 +194,10 @@ fn only_a_volume_that_keeps_growing_above_the_limit_loses_its_writers() {
         let (mut table, state) = (table(Item::Disk, 100.0), cluster.scheduler.state());
         storage.add_to(&mut table, state, &Default::default());
         assert_eq!(table["shop"][Item::Disk].used, (data + logs) as f64);
-        for request in storage.stop_growth(&table, state) {
+        let requests = storage.stop_growth(&table, state);
+        // The master's table comes more often than a measurement.
+        assert!(storage.stop_growth(&table, state).is_empty());
+        for request in requests {
             cluster.request(request).unwrap();
         }
         cluster.pass(30);
