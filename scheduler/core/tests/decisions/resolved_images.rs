@@ -127,6 +127,25 @@ fn a_rollback_looks_up_the_image_of_a_version_that_never_got_one() {
 }
 
 #[test]
+fn a_rollback_to_a_version_whose_image_was_missing_stops_nothing_until_it_is_there() {
+    let cluster = &mut cluster(1);
+    cluster.deploy(app("app:1", "one", 1));
+    let launched = cluster.launched.len();
+    let missing = outcome(cluster, vec![app("app:2", "two", 1)]);
+    assert_fails(missing, "Nothing was stopped");
+    let mut all = cluster.workload("app").revisions.values();
+    let failed = all.find(|it| it.spec.task.image() == Some("app:2"));
+    let failed = failed.unwrap().version;
+    let rollback = || vec![Change::Rollback(name("app"), Some(failed))];
+    assert_fails(outcome(cluster, rollback()), "Nothing was stopped");
+    assert_eq!(cluster.launched.len(), launched);
+
+    registry(cluster).push("app:2", "b");
+    assert_eq!(outcome(cluster, rollback()), Outcome::Succeeded);
+    assert_eq!(images(cluster), ["app:2@b"]);
+}
+
+#[test]
 fn a_list_that_has_failed_during_an_outage_of_the_master_costs_no_digest() {
     let cluster = &mut cluster(1);
     cluster.feed(Input::Disconnected);

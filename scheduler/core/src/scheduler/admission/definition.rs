@@ -139,7 +139,7 @@ impl Admission<'_> {
         let mut spec = revision.spec.clone();
         keep(&mut spec, workload.spec());
         check_volumes(workload, &spec.as_written().task, true)?;
-        // A version that was superseded while it waited for its image still needs one.
+        // A version that failed or was superseded while it waited for its image still needs one.
         let lacks_image = images::missed_lookup(workload, revision);
         if lacks_image {
             spec = self.with_known_image(name, spec);

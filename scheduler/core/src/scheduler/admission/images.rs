@@ -46,12 +46,13 @@ pub(super) fn gate_of_restart(old: &Workload, next: &Revision, edits: &Edits) ->
     }
 }
 
-/// Returns whether a version has ended before its image was looked up.
+/// Returns whether a version has ended before its image was found.
 pub(super) fn missed_lookup(workload: &Workload, revision: &Revision) -> bool {
+    let outcome = workload.outcomes.get(&revision.version);
     revision.spec.can_resolve_image()
         && revision.spec.task.resolved_image().is_none()
         && revision.unresolved.is_none()
-        && workload.outcomes.get(&revision.version) == Some(&Outcome::Cancelled)
+        && matches!(outcome, Some(Outcome::Cancelled | Outcome::Failed { .. }))
         && workload.tasks().all(|it| it.config != revision.config)
 }
 
