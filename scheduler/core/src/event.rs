@@ -6,6 +6,7 @@ use messages::v1::TaskState;
 use model::TaskId;
 
 use crate::Name;
+use crate::plan::StopReason;
 use crate::state::{Deployment, FinishedRun, Instance, Revision};
 
 /// Something that has happened and is stored.
@@ -30,8 +31,8 @@ pub enum Event {
     HealthChanged(Name, Arc<Instance>),
     /// The health check with this index has failed.
     CheckFailed(Name, Arc<Instance>, usize),
-    /// An instance is killed because it has failed too many health checks.
-    KilledUnhealthy(Name, Arc<Instance>),
+    /// The scheduler has decided to end a task. The instance is as it was before that decision.
+    Stopped(Name, Arc<Instance>, StopReason),
     /// The step at [`Deployment::step`] has begun.
     StepStarted(Arc<Deployment>),
     /// The step at [`Deployment::step`] has succeeded.
@@ -44,8 +45,6 @@ pub enum Event {
     UnknownTask(TaskId),
     /// The task or volume with this description has shown that the stored state is out of date.
     OlderState(String),
-    /// A task whose agent is unreachable will be killed if it returns, for this reason.
-    KilledUnreachable(TaskId, String),
     /// A task is killed because no instance has it.
     KilledStray(TaskId),
 }

@@ -12,7 +12,8 @@ use messages::v1::{AgentId, Filters, OfferId, TaskId, TaskState, TaskStatus};
 use runtime::{Context, Pid};
 use scheduler_api::Stored;
 use scheduler_core::event::Event;
-use scheduler_core::state::{Outcome, State};
+use scheduler_core::plan::StopReason;
+use scheduler_core::state::{Outcome, Phase, State};
 use scheduler_core::{CheckId, Effect, Input, ProbeRequest, TaskRef};
 use serde::Deserialize;
 use tracing::{info, warn};
@@ -295,7 +296,10 @@ fn log(event: &Event) {
             let reason = Some(message).filter(|it| !it.is_empty());
             info!(%task, host, reason, "{}", state.as_str_name());
         }
-        Event::KilledUnhealthy(_, instance) => {
+        Event::Stopped(_, instance, reason) if instance.phase == Phase::Unreachable => {
+            info!(task = %instance.task_id, %reason, "an unreachable task will be killed if it returns")
+        }
+        Event::Stopped(_, instance, StopReason::Unhealthy(_)) => {
             warn!(task = %instance.task_id, "killing an unhealthy task")
         }
         Event::DeploymentEnded(deployment) => match &deployment.end {
@@ -313,9 +317,6 @@ fn log(event: &Event) {
             warn!(
                 "the stored state is older than the {sign}, so it counts as restored from a backup"
             )
-        }
-        Event::KilledUnreachable(task, reason) => {
-            info!(%task, reason, "an unreachable task will be killed if it returns")
         }
         Event::KilledStray(task) => {
             warn!(%task, "killing a task that no instance has: it was given up, or reported as ended")

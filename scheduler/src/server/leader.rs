@@ -103,7 +103,7 @@ impl Leader {
         Self {
             driver: SchedulerDriver::new(options.driver(&state, url)),
             core: Scheduler::new(options.core.clone(), state, context.wall_time().into()),
-            auditor: options.auditor,
+            auditor: Arc::clone(&options.auditor),
             batch: Batch::new(Arc::clone(&view.snapshot)),
             store,
             confirmed: context.now(),
@@ -349,7 +349,7 @@ impl Actor for Leader {
         }
         self.state_bytes.set(self.store.size() as f64);
         self.feed(Input::Tick, context);
-        (self.auditor)(&self.core, context.wall_time().into());
+        (self.auditor)(&self.core, self.batch.effects(), context.wall_time().into());
         self.end_batch(context);
         if !self.batch.is_storing() {
             self.set_tick_timer(context);

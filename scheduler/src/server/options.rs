@@ -23,7 +23,7 @@ use runtime::units::Bytes;
 use scheduler_core::backend::Info;
 use scheduler_core::proxy::ProxyConfig;
 use scheduler_core::state::State;
-use scheduler_core::{Config, Groups, Name, Scheduler, Timestamp};
+use scheduler_core::{Config, Effect, Groups, Name, Scheduler, Timestamp};
 
 use super::store::{Export, Keys};
 
@@ -195,8 +195,8 @@ const FLAGS: &[Flag] = &[
     .default("10secs"),
 ];
 
-/// Examines the core at the end of a batch.
-pub(super) type Auditor = fn(&Scheduler, Timestamp);
+/// Examines the core and its effects at the end of a batch.
+pub(super) type Auditor = Arc<dyn Fn(&Scheduler, &[Effect], Timestamp) + Send + Sync>;
 
 /// The values of the flags.
 pub struct Options {
@@ -302,7 +302,7 @@ impl Options {
             public_url: page_url(flags, "public_url")?,
             master_public_url: page_url(flags, "master_public_url")?,
             detector: None,
-            auditor: |_, _| {},
+            auditor: Arc::new(|_, _, _| {}),
             name: flags.get("name")?,
             user: match flags.get("user")? {
                 Some(user) => user,
@@ -320,7 +320,7 @@ impl Options {
         self
     }
 
-    /// Shows `auditor` the core at the end of each batch, for simulations.
+    /// Shows `auditor` the core and its effects at the end of each batch, for simulations.
     #[must_use]
     pub fn with_auditor(self, auditor: Auditor) -> Self {
         Self { auditor, ..self }

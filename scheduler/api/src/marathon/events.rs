@@ -10,6 +10,7 @@ use runtime::{Actor, Context};
 use scheduler_core::Name;
 use scheduler_core::backend::Backend;
 use scheduler_core::event::Event;
+use scheduler_core::plan::StopReason;
 use scheduler_core::state::{Deployment, Instance, Outcome, State, Workload};
 use scheduler_formats::marathon;
 use serde_json::{Value, json};
@@ -198,7 +199,7 @@ fn translate(event: &Event, state: &State) -> Option<(&'static str, Value)> {
                 ),
             )
         }
-        Event::KilledUnhealthy(name, instance) => {
+        Event::Stopped(name, instance, StopReason::Unhealthy(_)) => {
             let reason = json!({"reason": "It has failed too many health checks"});
             (
                 "unhealthy_instance_kill_event",
@@ -217,7 +218,7 @@ fn translate(event: &Event, state: &State) -> Option<(&'static str, Value)> {
         | Event::RunEnded(..)
         | Event::UnknownTask(_)
         | Event::OlderState(_)
-        | Event::KilledUnreachable(..)
+        | Event::Stopped(..)
         | Event::KilledStray(_) => return None,
     })
 }

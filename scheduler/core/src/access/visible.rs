@@ -50,7 +50,7 @@ impl Rights {
             | Event::TaskChanged { name, .. }
             | Event::HealthChanged(name, _)
             | Event::CheckFailed(name, ..)
-            | Event::KilledUnhealthy(name, _)
+            | Event::Stopped(name, ..)
             | Event::RunEnded(name, _) => self.sees(name).then_some(Cow::Borrowed(event)),
             Event::StepStarted(deployment) => part(deployment, Event::StepStarted),
             Event::StepSucceeded(deployment) => part(deployment, Event::StepSucceeded),

@@ -25,7 +25,7 @@ pub use backoff::delay_after_end;
 pub(crate) use members::health_verdicts;
 pub(crate) use pinning::{Pinning, apart};
 pub(crate) use routes::PortFacts;
-pub(crate) use stop_reason::StopReason;
+pub use stop_reason::StopReason;
 pub(crate) use unknown::Unknown;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -7,8 +7,9 @@ use thiserror::Error;
 use crate::state::{Goal, Instance, Phase, Revision, Workload};
 
 /// The reason for a stop. Users see its text in the log and in events.
-#[derive(Debug, PartialEq, Error)]
-pub(crate) enum StopReason {
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[allow(missing_docs)] // Each variant's text documents it.
+pub enum StopReason {
     #[error("there are more instances than wanted")]
     Surplus,
     #[error("another version replaces it")]

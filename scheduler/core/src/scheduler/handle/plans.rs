@@ -1,10 +1,8 @@
 //! Applies a workload's plan to the store.
 
-use std::sync::Arc;
-
 use super::{rollouts, stops};
 use crate::event::Event;
-use crate::plan::{Plan, Progress, StopReason};
+use crate::plan::{Plan, Progress};
 use crate::scheduler::parts::{PlanQueue, Session, Store};
 use crate::scheduler::situation::fit::Fit;
 use crate::scheduler::{Timer, Turn};
@@ -22,9 +20,6 @@ pub(crate) fn carry_out(
     for (id, reason) in &plan.stop {
         if let Some(instance) = instances.get(id) {
             stops::stop(store, workload, instance, reason, turn);
-            if let StopReason::Unhealthy(_) = reason {
-                turn.publish(Event::KilledUnhealthy(name.clone(), Arc::clone(instance)));
-            }
         }
     }
     for instance in plan.give_up.iter().filter_map(|id| instances.get(id)) {

@@ -45,8 +45,10 @@ pub(crate) fn stop(
             entry.last_call = Timestamp(0);
         }
         turn.publish_task(&workload.name, new, TaskState::TaskKilling, message);
-    } else if old.phase == Phase::Unreachable && old.goal == Goal::Run {
-        turn.publish(Event::KilledUnreachable(old.task_id.clone(), message));
+    }
+    if old.goal == Goal::Run && old.phase != Phase::Idle {
+        let (name, instance) = (workload.name.clone(), Arc::new(old.clone()));
+        turn.publish(Event::Stopped(name, instance, reason.clone()));
     }
 }
 
