@@ -8,6 +8,7 @@ use super::handle::{
 use super::parts::DrainCause;
 use super::update::Update;
 use super::{Effect, Input, Scheduler, Timer, Turn};
+use crate::plan::StopReason;
 use crate::request::{Accepted, Answer, Request};
 
 impl Scheduler {
@@ -170,7 +171,7 @@ impl Scheduler {
                 return runs::trigger(store, &name, arguments, env, turn.now);
             }
             Request::MarkSuccess(name) => runs::mark_success(store, &name, turn)?,
-            Request::KillRuns(name) => runs::kill_all(store, &name, turn)?,
+            Request::KillRuns(name) => runs::kill_all(store, &name, &StopReason::RunKilled, turn)?,
             Request::PutSecret(name, value) => {
                 secrets::put(store, &self.settings, name, value, turn.now)?
             }

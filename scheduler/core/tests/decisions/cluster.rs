@@ -15,6 +15,8 @@ use messages::v1::{
 use model::claims::Claims;
 use model::{Resources, Role, own_exit};
 use runtime_core::{Env, Time};
+use scheduler_core::event::Event;
+use scheduler_core::plan::StopReason;
 use scheduler_core::proxy::{ProxyConfig, Routing};
 use scheduler_core::records::{self, Records};
 use scheduler_core::request::{Answer, Change, Expect, Request};
@@ -69,6 +71,8 @@ pub(crate) struct Cluster {
     /// The latest lists for the proxies.
     pub(crate) routing: Routing,
     pub(crate) claims: Claims,
+    /// The reason of each stop so far.
+    pub(crate) stops: Vec<StopReason>,
     /// The agents' side of private networks. Without any, agents have no addresses.
     pub(crate) routers: BTreeMap<SocketAddr, Router>,
     /// The descriptions of the copies. Without them, agents have no addresses, and the master lists no tasks.
@@ -187,6 +191,7 @@ impl Cluster {
             is_cut_from_agents: false,
             offers_one_agent: false,
             routing: Routing::default(),
+            stops: Vec::new(),
             claims: Claims::default(),
             routers: BTreeMap::new(),
             descriptions: None,
@@ -501,6 +506,7 @@ impl Cluster {
         match effect {
             Effect::Answer(_, answer) => self.answer = Some(answer),
             Effect::Claim(claims) => self.claims = claims,
+            Effect::Publish(Event::Stopped(.., reason)) => self.stops.push(reason),
             Effect::Route(routing) => self.routing = routing,
             Effect::UpdateNetworks(agent, update) => {
                 let router = self.routers.get_mut(&agent).unwrap();

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use messages::v1::TaskState;
+use scheduler_core::plan::StopReason;
 use scheduler_core::request::{Change, Request};
 use scheduler_core::spec::{After, Job, Restart, Spec, Trigger};
 use scheduler_core::state::{Obstacle, Outcome, RunResult, Stage};
@@ -156,6 +157,22 @@ fn a_new_definition_ends_the_run_of_the_former_one() {
         let history = &cluster.workload("migrate").runs.history;
         assert_eq!(history[0].result, RunResult::Killed);
     });
+}
+
+#[test]
+fn a_run_that_a_new_definition_ends_is_not_said_to_be_killed_by_a_user() {
+    let mut cluster = Cluster::new(2);
+    force(
+        &mut cluster,
+        vec![put("migrate", on_deploy("hang", &[], &[]))],
+    );
+    cluster.pass(5);
+    force(
+        &mut cluster,
+        vec![put("migrate", on_deploy("work", &[], &[]))],
+    );
+    cluster.pass(5);
+    assert_eq!(cluster.stops, [StopReason::Outdated]);
 }
 
 #[test]

@@ -38,7 +38,7 @@ pub(crate) fn apply(store: &mut Store, mut edits: Edits, turn: &mut Turn<'_, '_>
         let runs = revision.spec.runs_on_deploy() && !edits.rolled_back.contains(&name);
         if (store.workload(&name)).is_some_and(|old| ends_runs(old, &revision, runs)) {
             // This can't fail, since the workload is a job.
-            let _ = runs::kill_all(store, &name, turn);
+            let _ = runs::kill_all(store, &name, &StopReason::Outdated, turn);
         }
         store.define(redefined(store, &name, &revision, gates, runs, turn.now));
         turn.publish(Event::Defined(name, revision));

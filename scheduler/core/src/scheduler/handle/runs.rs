@@ -93,12 +93,13 @@ pub(crate) fn mark_success(
 pub(crate) fn kill_all(
     store: &mut Store,
     name: &Name,
+    reason: &StopReason,
     turn: &mut Turn<'_, '_>,
 ) -> Result<(), Refusal> {
     let job = store.edit_job(name)?.clone();
     for run in &job.runs.active {
         match job.tasks().find(|it| it.run == Some(run.number)) {
-            Some(attempt) => stops::stop(store, &job, attempt, &StopReason::RunKilled, turn),
+            Some(attempt) => stops::stop(store, &job, attempt, reason, turn),
             None => finish(store, name, run.number, RunResult::Killed, turn),
         }
     }
