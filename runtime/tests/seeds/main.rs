@@ -15,6 +15,8 @@
 mod bugs;
 mod client;
 mod history;
+#[path = "../../../tests/sim/tests/seeds/known_failures.rs"]
+mod known_failures;
 mod messages;
 mod plan;
 mod promises;

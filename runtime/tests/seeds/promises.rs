@@ -6,10 +6,13 @@ use std::thread;
 use std::time::Instant;
 
 use crate::bugs::BUGS;
+use crate::known_failures;
 use crate::plan::Plan;
 use crate::rules::{Case, Cases, Rule, judge};
 use crate::simulation::simulate;
 
+/// The name of this family in the list of known failures.
+const REPEATING_TEST: &str = "promises::one";
 /// Default number of seeds.
 const SEEDS: u64 = 10;
 /// With `SIM_SEEDS`, the number of seeds is that variable divided by this.
@@ -55,13 +58,6 @@ fn seed_count() -> u64 {
     variable("SIM_SEEDS").map_or(SEEDS, |it| it.div_ceil(DIVISOR))
 }
 
-/// Seeds that fail because of a fault that is not fixed yet, each with the rule that it breaks and the cause.
-const KNOWN_FAILURES: &[(u64, Rule, &str)] = &[(
-    15_820_225,
-    Rule::RequestSucceeds,
-    "a one-way connection that has stalled in a cut is given up two minutes later, and that fails requests whose own connection works",
-)];
-
 /// The sum of several seeds.
 #[derive(Default)]
 struct Totals {
@@ -93,7 +89,7 @@ fn seeds() {
         println!("{count:9} {rule:?} {case:?}");
     }
     assert!(totals.failures.is_empty(), "{}", totals.failures.join("\n"));
-    if count >= FULL_RUN {
+    if count >= FULL_RUN && variable("SIM_FIRST").is_none() {
         replay_known_failures();
         review(&totals.cases);
     }
@@ -107,7 +103,12 @@ fn run(seed: u64, totals: &Mutex<Totals>) {
     for (case, count) in verdict.cases {
         *totals.cases.entry(case).or_default() += count;
     }
-    let is_known = |rule: Rule| KNOWN_FAILURES.iter().any(|it| (it.0, it.1) == (seed, rule));
+    let known = known_failures::seeds_of(REPEATING_TEST);
+    let is_known = |rule: Rule| {
+        known
+            .iter()
+            .any(|known| known.explains(seed, &format!("{rule:?}")))
+    };
     verdict.violations.retain(|(rule, _)| !is_known(*rule));
     // The first violation of each rule says enough.
     verdict.violations.sort_by_key(|(rule, _)| *rule);
@@ -120,14 +121,13 @@ fn run(seed: u64, totals: &Mutex<Totals>) {
     }
 }
 
-/// Runs and prints the known failures.
+/// Checks that the known failures still fail.
 fn replay_known_failures() {
-    for (seed, rule, cause) in KNOWN_FAILURES {
-        println!("known failure: seed {seed} of promises::one breaks {rule:?}: {cause}");
-        let plan = Plan::new(*seed);
-        if judge(&plan, &simulate(&plan, false)).violations.is_empty() {
-            println!("known failure: seed {seed} passes now. Remove it if the cause is fixed");
-        }
+    for known in known_failures::seeds_of(REPEATING_TEST) {
+        let plan = Plan::new(known.number);
+        let violations = judge(&plan, &simulate(&plan, false)).violations;
+        let first = violations.first().map(|(rule, _)| format!("{rule:?}"));
+        assert_eq!(known.confirm(first.as_ref()), None);
     }
 }
 

@@ -1,301 +1,109 @@
-//! Seeds that fail because of a fault in the product or in a judge that is not fixed yet. No rule excuses them.
+//! Reads `tests/sim/known-failures.json`, the list of faults that are not fixed yet. The runtime's seeds share this file.
 
-use crate::cluster::Outcome;
+use std::fs;
+use std::path::{Path, PathBuf};
 
+use serde::Deserialize;
+
+const LIST: &str = "tests/sim/known-failures.json";
+
+/// A fault, with the evidence that it still exists.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct KnownFailure {
+    cause: String,
+    /// Ordinary tests that state the right behaviour and fail, as `FILE::FUNCTION`.
+    #[serde(default)]
+    tests: Vec<String>,
+    #[serde(default)]
+    seeds: Vec<FailingSeeds>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct FailingSeeds {
     /// The test that repeats one seed of the family.
-    test: &'static str,
-    seeds: &'static [u64],
-    /// The rule that the seeds break.
-    rule: &'static str,
-    cause: &'static str,
+    test: String,
+    rule: String,
+    numbers: Vec<u64>,
 }
 
-const UNFINISHED_COPY_IS_ADOPTED: &str = "after a restore, the copy of an interrupted move looks like one of release 1.13, so the advice offers it in place of the copy in use";
-
-const RUN_ID_IS_REPEATED: &str = "a leader whose clock was ahead has made a run that a restored state makes again, with the same ID";
-
-const KNOWN_FAILURES: &[KnownFailure] = &[
-    KnownFailure {
-        test: "one",
-        seeds: &[15_820_489, 15_823_474],
-        rule: "settled",
-        cause: "an agent refuses a launch, or drops it at a kill, in words that the master doesn't take for the end of its executor",
-    },
-    KnownFailure {
-        test: "one",
-        seeds: &[15_826_664],
-        rule: "offers",
-        cause: "a subscription that its driver has given up arrives late, and makes a second framework that nobody answers for",
-    },
-    KnownFailure {
-        test: "one",
-        seeds: &[15_826_819],
-        rule: "registrations",
-        cause: "the judge misses a cause: a failed operation is not in the report of the registration that follows it",
-    },
-    KnownFailure {
-        test: "scheduler::one",
-        seeds: &[15_826_723],
-        rule: "clocks",
-        cause: "a leader whose clock is a day behind stores the time of a retry, and the next leader starts it at once",
-    },
-    KnownFailure {
-        test: "scheduler::one",
-        seeds: &[15_826_893],
-        rule: "places",
-        cause: "a launch leaves just after its service's removal, and the judge takes its destroyed volume for a kept one",
-    },
-    KnownFailure {
-        test: "scheduler::one",
-        seeds: &[15_827_567],
-        rule: "panics",
-        cause: "after a restore, the room that is kept on new agents for a per-agent service is claimed only with a later plan",
-    },
-    KnownFailure {
-        test: "scheduler::batches::one",
-        seeds: &[15_820_340],
-        rule: "batches",
-        cause: "a container dies, and its agent is lost before it resends the reason, so the command counts as failed",
-    },
-    KnownFailure {
-        test: "scheduler::batches::one",
-        seeds: &[15_820_393],
-        rule: "batches",
-        cause: "after a restore, a retry of a lost command starts before an agent has reported its later result",
-    },
-    KnownFailure {
-        test: "scheduler::group_volumes::one",
-        seeds: &[15_820_009, 15_820_287, 15_820_705, 15_820_793, 17_460_046],
-        rule: "doubt",
-        cause: UNFINISHED_COPY_IS_ADOPTED,
-    },
-    KnownFailure {
-        test: "scheduler::group_volumes::one",
-        seeds: &[15_820_224],
-        rule: "restores",
-        cause: UNFINISHED_COPY_IS_ADOPTED,
-    },
-    KnownFailure {
-        test: "scheduler::group_volumes::one",
-        seeds: &[15_820_299],
-        rule: "restores",
-        cause: RUN_ID_IS_REPEATED,
-    },
-    KnownFailure {
-        test: "scheduler::group_volumes::one",
-        seeds: &[15_820_416],
-        rule: "moves",
-        cause: UNFINISHED_COPY_IS_ADOPTED,
-    },
-    KnownFailure {
-        test: "scheduler::images::one",
-        seeds: &[15_820_009, 17_560_130],
-        rule: "doubt",
-        cause: UNFINISHED_COPY_IS_ADOPTED,
-    },
-    KnownFailure {
-        test: "scheduler::images::one",
-        seeds: &[15_820_092],
-        rule: "moves",
-        cause: UNFINISHED_COPY_IS_ADOPTED,
-    },
-    KnownFailure {
-        test: "scheduler::images::one",
-        seeds: &[15_820_070],
-        rule: "written",
-        cause: "the judge counts a launch as a writer, although its container never started",
-    },
-    KnownFailure {
-        test: "scheduler::images::one",
-        seeds: &[142, 15_820_136, 17_560_087],
-        rule: "images",
-        cause: "a scheduler that is cut off from its master unawares gets no list of agents, so a first version runs without a digest",
-    },
-    KnownFailure {
-        test: "scheduler::limits::one",
-        seeds: &[17_560_073],
-        rule: "limits",
-        cause: "a new limit reaches the scheduler only with its next table, up to 30 seconds later",
-    },
-    KnownFailure {
-        test: "scheduler::moving::one",
-        seeds: &[15_820_088, 15_820_368, 15_820_411],
-        rule: "doubt",
-        cause: "the judge doesn't see that a move stops a task whose launch was on its way when the stop was asked for",
-    },
-    KnownFailure {
-        test: "scheduler::moving::one",
-        seeds: &[15_820_223],
-        rule: "places",
-        cause: "a new instance starts before the moved one, and the judge takes the replaced copy for data that it should get",
-    },
-    KnownFailure {
-        test: "scheduler::networks::one",
-        seeds: &[15_820_609],
-        rule: "panics",
-        cause: "a plan lacks a request for the list of agents, probably that of a rollout which a job's success has just begun",
-    },
-    KnownFailure {
-        test: "scheduler::networks::one",
-        seeds: &[15_820_759],
-        rule: "restores",
-        cause: RUN_ID_IS_REPEATED,
-    },
-    KnownFailure {
-        test: "scheduler::order::one",
-        seeds: &[15_820_212, 17_460_007],
-        rule: "capacity",
-        cause: "the crash of a new instance reaches the scheduler seconds late, when it has stopped an old one",
-    },
-    KnownFailure {
-        test: "scheduler::order::one",
-        seeds: &[15_820_614],
-        rule: "versions",
-        cause: "a failed version is deployed again just as its revert succeeds, and the judge probably misses that definition",
-    },
-    KnownFailure {
-        test: "scheduler::project::one",
-        seeds: &[850_223],
-        rule: "waits",
-        cause: "a new service with one volume on a lost machine is refused with the advice to move it, which can't work",
-    },
-    KnownFailure {
-        test: "scheduler::project::one",
-        seeds: &[850_294],
-        rule: "moves",
-        cause: UNFINISHED_COPY_IS_ADOPTED,
-    },
-    KnownFailure {
-        test: "scheduler::project::one",
-        seeds: &[850_055],
-        rule: "restores",
-        cause: UNFINISHED_COPY_IS_ADOPTED,
-    },
-    KnownFailure {
-        test: "scheduler::project::one",
-        seeds: &[850_849, 851_118, 15_820_287],
-        rule: "doubt",
-        cause: UNFINISHED_COPY_IS_ADOPTED,
-    },
-    KnownFailure {
-        test: "scheduler::project::one",
-        seeds: &[852_002],
-        rule: "names",
-        cause: "a new leader sends a list to a machine that has just returned with a new ID, and so has no member any more",
-    },
-    KnownFailure {
-        test: "scheduler::project::one",
-        seeds: &[852_261],
-        rule: "newest",
-        cause: "a job's retry starts during the removal of its group, on a new volume that the removal then destroys",
-    },
-    KnownFailure {
-        test: "scheduler::project::one",
-        seeds: &[851_356],
-        rule: "preemption",
-        cause: "a move whose client has left keeps its reservations on the destination, so a large command fits nowhere",
-    },
-    KnownFailure {
-        test: "scheduler::project::one",
-        seeds: &[852_367],
-        rule: "preemption",
-        cause: "a container dies before its executor has reported the command's success, so the command runs again",
-    },
-    KnownFailure {
-        test: "scheduler::project::one",
-        seeds: &[852_483],
-        rule: "operator",
-        cause: "members that are deployed one by one put their volumes on two agents, and a job that needs both is refused",
-    },
-    KnownFailure {
-        test: "scheduler::project::one",
-        seeds: &[852_484],
-        rule: "names",
-        cause: "a new leader doesn't know which tasks have ended, and takes those of an agent's outdated list for members",
-    },
-    KnownFailure {
-        test: "scheduler::project::one",
-        seeds: &[15_820_063],
-        rule: "names",
-        cause: "after a restore, an instance has no address in its private network, and gets none until a user restarts it",
-    },
-    KnownFailure {
-        test: "scheduler::project::one",
-        seeds: &[15_820_116],
-        rule: "peers",
-        cause: "an agent that has run many tasks registers twice with a new master, and the two messages exceed the judge's limit for a queue",
-    },
-    KnownFailure {
-        test: "scheduler::project::one",
-        seeds: &[15_820_390],
-        rule: "restores",
-        cause: RUN_ID_IS_REPEATED,
-    },
-    KnownFailure {
-        test: "scheduler::shared::one",
-        seeds: &[560_115],
-        rule: "room",
-        cause: "on a full cluster, another waiting service of the same scheduler takes the place of a crashed instance",
-    },
-    KnownFailure {
-        test: "scheduler::shared::one",
-        seeds: &[560_313],
-        rule: "preemption",
-        cause: "its commands fill their quota for 360 seconds, and the judge waits 331",
-    },
-    KnownFailure {
-        test: "scheduler::teams::one",
-        seeds: &[
-            11, 15_820_053, 15_820_062, 15_820_095, 15_820_103, 15_820_107, 15_820_113, 15_820_116,
-            15_820_122, 15_820_146, 15_820_151, 15_820_171,
-        ],
-        rule: "shares",
-        cause: "one offer has all free room of an agent, so a richer team starts several commands with it",
-    },
-    KnownFailure {
-        test: "scheduler::teams::one",
-        seeds: &[
-            15_820_015, 15_820_043, 15_820_055, 15_820_063, 15_820_099, 15_820_163, 15_820_167,
-            15_820_191,
-        ],
-        rule: "shares",
-        cause: "preemption frees the first CPUs four seconds into the judge's window, and leaves an odd one to the richer team",
-    },
-    KnownFailure {
-        test: "scheduler::teams::one",
-        seeds: &[7],
-        rule: "shares",
-        cause: "a CPU that the poorer team frees goes to a long command of the other, and preemption takes 20 seconds to get it back",
-    },
-    KnownFailure {
-        test: "scheduler::teams::one",
-        seeds: &[15_820_083, 15_820_143, 15_820_179, 15_820_183],
-        rule: "preemption",
-        cause: "commands of 80 seconds are preempted and repeated, and still run when the judge stops waiting",
-    },
-];
-
-/// Returns whether the list has a seed of the family of `test` with this violation.
-pub fn is_known(test: &str, seed: u64, violation: &str) -> bool {
-    let mut all = KNOWN_FAILURES.iter();
-    all.any(|it| it.test == test && it.seeds.contains(&seed) && violation.starts_with(it.rule))
+/// A seed that is known to fail.
+pub struct KnownSeed {
+    pub number: u64,
+    rule: String,
+    cause: String,
 }
 
-/// Runs and prints the known failures of a family. Panics if one of them breaks another rule than the listed one.
-pub fn replay(test: &str, simulate: fn(u64) -> Outcome) {
-    let of_family = KNOWN_FAILURES.iter().filter(|it| it.test == test);
-    for (known, &seed) in of_family.flat_map(|it| it.seeds.iter().map(move |seed| (it, seed))) {
-        let KnownFailure { rule, cause, .. } = known;
-        println!("known failure: seed {seed} of {test} breaks {rule}: {cause}");
-        match simulate(seed).violations.first() {
-            Some(violation) => {
-                assert!(is_known(test, seed, violation), "seed {seed}: {violation}")
-            }
-            // Any change of timing draws the seeds anew, so this alone doesn't show a fix.
-            None => println!(
-                "known failure: seed {seed} passes now. Remove it if the cause is fixed, or find another seed"
-            ),
+impl KnownSeed {
+    /// Returns whether the list has foretold a seed's first violation, whose text begins with its rule.
+    pub fn explains(&self, seed: u64, violation: &str) -> bool {
+        self.number == seed && violation.starts_with(&self.rule)
+    }
+
+    /// Prints the failure of a repetition. Returns a complaint if the seed no longer fails as listed.
+    pub fn confirm(&self, violation: Option<&String>) -> Option<String> {
+        let Self {
+            number,
+            rule,
+            cause,
+        } = self;
+        if violation.is_some_and(|text| self.explains(*number, text)) {
+            println!("known failure: seed {number} breaks {rule}: {cause}");
+            return None;
+        }
+        Some(format!(
+            "seed {number} no longer breaks {rule}, so take it out of {LIST}. \
+             Its cause stays there until an ordinary test shows the fix: {cause}"
+        ))
+    }
+}
+
+fn workspace() -> PathBuf {
+    let mut folders = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
+    let top = folders.find(|folder| folder.join(LIST).exists());
+    top.expect("the workspace has the list").to_owned()
+}
+
+fn read() -> Vec<KnownFailure> {
+    let text = fs::read_to_string(workspace().join(LIST)).expect("the list can be read");
+    serde_json::from_str(&text).unwrap_or_else(|error| panic!("{LIST}: {error}"))
+}
+
+/// Returns the listed seeds of the family that `test` repeats.
+pub fn seeds_of(test: &str) -> Vec<KnownSeed> {
+    let mut known = Vec::new();
+    for failure in read() {
+        for seeds in failure.seeds.iter().filter(|seeds| seeds.test == test) {
+            known.extend(seeds.numbers.iter().map(|&number| KnownSeed {
+                number,
+                rule: seeds.rule.clone(),
+                cause: failure.cause.clone(),
+            }));
+        }
+    }
+    known
+}
+
+#[test]
+fn each_cause_has_a_seed_or_a_test_that_fails() {
+    for KnownFailure {
+        cause,
+        tests,
+        seeds,
+    } in read()
+    {
+        let has_seed = seeds.iter().any(|seeds| !seeds.numbers.is_empty());
+        assert!(has_seed || !tests.is_empty(), "nothing shows that {cause}");
+        for test in tests {
+            let (file, function) = test.split_once("::").expect("a test is FILE::FUNCTION");
+            let source = fs::read_to_string(workspace().join(file)).unwrap_or_default();
+            let before = source.split_once(&format!("fn {function}("));
+            let attributes = before.and_then(|(before, _)| before.rsplit("\n\n").next());
+            assert!(
+                attributes.is_some_and(|text| text.contains("#[should_panic(")),
+                "{test} is not expected to fail. If it shows the fix, take its cause out of {LIST}"
+            );
         }
     }
 }

@@ -34,7 +34,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use cases::Ceiling;
 use cluster::Outcome;
 use observer::Hardships;
 use plan::Plan;
@@ -130,21 +129,29 @@ fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> 
     done.into_iter().map(|(_, result)| result).collect()
 }
 
-/// Runs `usual` seeds, or the number in the environment over `divisor`. From the usual number on, the `expected`
-/// hardships must occur, and each rule must judge a case and keep to its ceilings.
-/// Prints how to repeat a seed that fails with the test `one`.
+/// Runs `usual` seeds, or the number in the environment over `divisor`. Prints how to repeat a seed that fails with the
+/// test `one`.
+///
+/// A run of at least the usual seeds also checks that the `expected` hardships occur, that each of `rules` judges a case,
+/// and that the known failures still fail. A search, which sets `SIM_FIRST`, doesn't.
 fn run(
     simulate: fn(u64) -> Outcome,
     one: &str,
     (usual, divisor): (u64, u64),
     expected: &[&[&str]],
-    ceilings: &[Ceiling],
+    rules: &[&'static str],
 ) {
     start_logging();
     let began = Instant::now();
-    let first = variable("SIM_FIRST").unwrap_or(0);
+    let first = variable("SIM_FIRST");
     let count = variable("SIM_SEEDS").map_or(usual, |it| it.div_ceil(divisor));
-    let seeds: Vec<_> = (first..first + count).collect();
+    let is_full = first.is_none() && count >= usual;
+    let mut seeds: Vec<_> = (first.unwrap_or(0)..).take(count as usize).collect();
+    let known = known_failures::seeds_of(one);
+    if is_full {
+        let listed = known.iter().map(|seed| seed.number);
+        seeds.extend(listed.filter(|number| *number >= count));
+    }
     let max_failures = variable("SIM_MAX_FAILURES").unwrap_or(MAX_FAILURES);
     let failures = Mutex::new(Vec::new());
     let hardships = Mutex::new(Hardships::new());
@@ -154,14 +161,18 @@ fn run(
             return Duration::ZERO;
         }
         let outcome = simulate(*seed);
-        if let Some(first) = outcome.violations.first()
-            && !known_failures::is_known(one, *seed, first)
+        let violation = outcome.violations.first();
+        if let Some(first) = violation
+            && !known.iter().any(|known| known.explains(*seed, first))
         {
             let text = format!(
                 "seed {seed}: {first}\n    SIM_SEED={seed} cargo sim -- --exact {one} --nocapture"
             );
             println!("{text}");
             failures.lock().unwrap().push(text);
+        }
+        if let Some(known) = known.iter().find(|known| is_full && known.number == *seed) {
+            failures.lock().unwrap().extend(known.confirm(violation));
         }
         for (kind, count) in outcome.hardships {
             *hardships.lock().unwrap().entry(kind).or_default() += count;
@@ -181,19 +192,14 @@ fn run(
     );
     println!("{hardships:?}");
     let cases = cases.into_inner().unwrap();
-    let complaints: Vec<_> = ceilings
-        .iter()
-        .flat_map(|it| cases::review(it, scheduler::EXCUSES, &cases))
-        .collect();
-    if count >= usual {
-        known_failures::replay(one, simulate);
-    }
+    let mut idle = rules.to_vec();
+    idle.retain(|rule| !cases::review(rule, &cases));
     assert!(failures.is_empty(), "{}", failures.join("\n"));
-    if done as u64 >= usual {
+    if is_full {
         let mut missing = expected.concat();
         missing.retain(|kind| !hardships.contains_key(*kind));
         assert!(missing.is_empty(), "these never occurred: {missing:?}");
-        assert!(complaints.is_empty(), "{complaints:#?}");
+        assert!(idle.is_empty(), "these have judged no case: {idle:?}");
     }
 }
 

@@ -278,8 +278,14 @@ fn outdated(machine: &Machine, script: &Script) -> Vec<String> {
 
 #[test]
 fn seeds() {
-    for seed in 0..variable("SIM_SEEDS").map_or(SEEDS, |it| it / 10) {
-        assert_eq!(simulate(seed, false), [""; 0], "seed {seed}");
+    let first = variable("SIM_FIRST").unwrap_or(0);
+    for seed in first..first + variable("SIM_SEEDS").map_or(SEEDS, |it| it.div_ceil(10)) {
+        let command = format!("SIM_FIRST={seed} SIM_SEEDS=1 cargo sim -- networks_of_agent::seeds");
+        assert_eq!(
+            simulate(seed, false),
+            [""; 0],
+            "seed {seed}: a list is not in effect\n    {command}"
+        );
     }
 }
 

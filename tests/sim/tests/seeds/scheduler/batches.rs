@@ -3,8 +3,8 @@
 use extensions::results::Found;
 use scheduler_core::records::Write;
 
+use super::cluster;
 use super::plan::Plan;
-use super::{cluster, rules};
 use crate::seams::{Bug, Fate, Memory, Seam, Seams};
 
 const SEEDS: u64 = 50;
@@ -32,7 +32,7 @@ fn seeds() {
         "scheduler::batches::one",
         (SEEDS, DIVISOR),
         &[&EXPECTED],
-        &rules::CEILINGS_WITH_BATCHES,
+        &["batches"],
     );
 }
 

@@ -13,7 +13,7 @@ use super::plan::Plan;
 use crate::seams::Fate::{self, Passes};
 use crate::seams::{Bug, Memory, Seam, Seams};
 
-/// Number of seeds within which each bug must be found: those that CI runs.
+/// Number of seeds within which each bug must be found.
 const FOUND_WITHIN: u64 = 1000;
 
 /// A planted bug.
@@ -41,21 +41,22 @@ macro_rules! planted {
 }
 
 const BUGS: &[Planted] = planted![
-    ignores_min_healthy at 5 with ["Short"] => "capacity",
+    ignores_min_healthy at 4 with ["Short"] => "capacity",
     kills_after_one_failed_check at 98 with ["Scheduler", "Hiccup"] => "doubt",
     stores_its_tasks_as_given_up at 58 with ["Service", "true)"] => "doubt",
     destroys_what_a_group_leaves_out at 21 with ["Retire"] => "data",
     replaces_an_unreachable_singleton at 12 with ["App, layout: Singleton", "Masters(\"agent"] => "once",
     forgets_its_runs at 16 with ["Job"] => "once",
-    acts_before_storing at 79 with ["retries: 0", "writes [("] => "once",
+    acts_before_storing at 288 with ["retries: 0", "writes [("] => "once",
     gives_no_reason at 18 with ["FullCluster"] => "waits",
     reserves_only_the_disk at 10 with ["Volumes"] => "places",
     ignores_zones at 39 with ["Short, layout: Zones"] => "spread",
     ignores_after at 5 with ["after: Some"] => "versions",
+    rolls_back_for_a_scale at 0 with ["Short", "Scale"] => "versions",
     ignores_a_pause at 48 with ["Periodic", "PauseJob"] => "changes",
     skips_the_job at 4 with ["after: None, job: Some"] => "gates",
     skips_the_promotion at 28 with ["canary: 1"] => "gates",
-    stops_an_old_instance_for_a_canary at 112 with ["canary: 1"] => "gates",
+    stops_an_old_instance_for_a_canary at 112 with ["canary: 1"] => "doubt",
     retries_at_once at 8 with ["retries: 2", "Crashes"] => "clocks",
     stores_no_minimum at 93 with ["writes [(", "min_healthy: 1.0"] => "capacity",
     stores_a_stop_as_a_wipe at 57 with ["Volumes", "writes [("] => "data",
@@ -103,6 +104,15 @@ fn ignores_zones(seam: Seam<'_>, _: &mut Memory) -> Fate {
 
 fn ignores_after(seam: Seam<'_>, _: &mut Memory) -> Fate {
     misread(seam, "/after", &json!([]))
+}
+
+fn rolls_back_for_a_scale(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    if let Seam::Request(request) = seam
+        && let Some((path, _)) = request.path.split_once("&instances=")
+    {
+        request.path = path.replace("/scale/", "/rollback/");
+    }
+    Passes
 }
 
 fn skips_the_job(seam: Seam<'_>, memory: &mut Memory) -> Fate {

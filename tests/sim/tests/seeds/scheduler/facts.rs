@@ -9,6 +9,7 @@ use group_network::{GroupName, List};
 use messages::v1::{Resource, TaskInfo};
 use model::Resources;
 use model::ids::{AgentId, TaskId};
+use scheduler_core::plan::StopReason;
 use scheduler_core::proxy::PublishedPort;
 use scheduler_core::spec::PLACEHOLDER_PATH;
 
@@ -37,6 +38,8 @@ pub enum Fact {
     Promoting(usize),
     /// The scheduler has stored that a version with this program has succeeded.
     Established(Program),
+    /// The operator asks for a service to be spread anew.
+    Rebalancing(usize),
     /// The operator wants the instances off an agent.
     Draining(usize),
     /// The scheduler has answered that no instance is left to move off an agent.
@@ -61,6 +64,8 @@ pub enum Fact {
     Forgotten(TaskId),
     /// The master has passed a launch on.
     Sent(Launch),
+    /// The scheduler has decided to end a task. It may never store that.
+    Stopping(Stop),
     /// The master has passed the first kill of a task on.
     KillSent(TaskId),
     /// An agent has reported that it received a task that has not started.
@@ -113,8 +118,8 @@ pub enum Fact {
     BatchEnded(Vec<String>),
     /// The user of the detached batch with this number does or sees something.
     Batch(usize, BatchFact),
-    /// An agent has reported the success of a detached batch's task.
-    CommandFinished(TaskId),
+    /// An agent has reported the success of a task.
+    SuccessReported(TaskId),
     /// A daemon may not know what happens.
     Disturbed,
 }
@@ -132,6 +137,18 @@ pub enum BatchFact {
         String,
         Vec<(String, scheduler_batch::api::State, Option<String>)>,
     ),
+}
+
+/// A decision to end a task, with the scheduler's own account of it.
+#[derive(Debug, Clone)]
+pub struct Stop {
+    pub task: TaskId,
+    pub reason: StopReason,
+    /// The programs that its workload should run: one, and another for canaries.
+    pub wanted: Vec<Program>,
+    pub is_canary: bool,
+    /// The latest task of each instance of its workload that stays.
+    pub staying: Vec<TaskId>,
 }
 
 /// The change that a request asks of one workload.

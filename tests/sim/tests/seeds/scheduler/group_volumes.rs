@@ -1,7 +1,7 @@
 //! The scheduler's seeds in which services and a job share the volumes of their group. All rules apply.
 
+use super::cluster;
 use super::plan::Plan;
-use super::{cluster, rules};
 use crate::seams::{Fate, Memory, Seam, Seams};
 
 const SEEDS: u64 = 50;
@@ -27,7 +27,7 @@ fn seeds() {
         "scheduler::group_volumes::one",
         (SEEDS, DIVISOR),
         &[&EXPECTED],
-        &rules::CEILINGS_WITH_GROUP_VOLUMES,
+        &["data", "moves", "newest", "once", "places"],
     );
 }
 

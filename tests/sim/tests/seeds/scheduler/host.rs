@@ -6,7 +6,9 @@ use scheduler::server::store::Keys;
 use scheduler::server::{self, Options, Ports, Surroundings};
 use simulator::parts::{load, place};
 
+use super::facts::Fact;
 use super::site::Site;
+use super::stops::stop_in;
 use super::store::Disk;
 use super::workloads;
 use crate::events::Event;
@@ -27,11 +29,18 @@ pub async fn run(number: usize, disk: Disk, site: Site, scene: Scene) -> turmoil
     }
     let flags = load(&server::PROGRAM, &args);
     let options = Options::read(&flags, |_| None)?.with_detector(scene.detector(&host));
-    let options = options.with_auditor(|core, now| {
+    let observer = scene.observer.clone();
+    let options = options.with_auditor(Arc::new(move |core, effects, now| {
         if let Err(difference) = core.audit_plans(now) {
             panic!("planning everything again gives {difference}");
         }
-    });
+        for stop in effects
+            .iter()
+            .filter_map(|effect| stop_in(effect, core.state()))
+        {
+            observer.note(Event::Fact(Fact::Stopping(stop)));
+        }
+    }));
     let world = scene.world(&host);
     let mut ports = match scene.zookeeper(&host, "/scheduler") {
         Some(zookeeper) => {

@@ -12,9 +12,9 @@ use extensions::images::{FilesId, Image, Mode, Outcome, Resolve};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
+use super::cluster;
 use super::plan::Plan;
 use super::workloads::Program;
-use super::{cluster, rules};
 use crate::observer::Observer;
 use crate::seams::{Fate, Memory, Seam, Seams};
 
@@ -94,7 +94,7 @@ fn seeds() {
         "scheduler::images::one",
         (SEEDS, DIVISOR),
         &[&["Crash of framework", "Deploy", "PowerLoss of agent"]],
-        &rules::CEILINGS_WITH_IMAGES,
+        &["images", "written"],
     );
 }
 

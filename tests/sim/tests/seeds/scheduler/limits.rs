@@ -2,8 +2,8 @@
 
 use extensions::team_usage::Measured;
 
+use super::cluster;
 use super::plan::Plan;
-use super::{cluster, rules};
 use crate::seams::{Fate, Memory, Seam, Seams};
 
 const SEEDS: u64 = 20;
@@ -19,7 +19,7 @@ fn seeds() {
         "scheduler::limits::one",
         (SEEDS, DIVISOR),
         &[&["Overfill", "Crash of framework"]],
-        &rules::CEILINGS_WITH_LIMITS,
+        &["limits"],
     );
 }
 

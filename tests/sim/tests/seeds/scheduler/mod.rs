@@ -26,6 +26,7 @@ mod router;
 mod rules;
 mod shared;
 mod site;
+mod stops;
 mod storage;
 mod store;
 mod teams;
@@ -34,7 +35,7 @@ mod workloads;
 
 pub use self::facts::Fact;
 pub use self::operator::Request;
-pub use self::rules::{EXCUSES, Rules};
+pub use self::rules::Rules;
 pub use self::site::Site;
 
 use self::plan::Plan;
@@ -99,6 +100,11 @@ const WORK: [&str; 24] = [
     "UPDATE_QUOTA",
     "VolumeDeleted",
 ];
+/// Rules that must judge a case in a full run.
+const RULES: [&str; 14] = [
+    "capacity", "changes", "clocks", "data", "doubt", "gates", "newest", "once", "places",
+    "requests", "restores", "spread", "versions", "waits",
+];
 
 fn simulate(seed: u64) -> Outcome {
     cluster::run(&Plan::new(seed), Seams::default(), false)
@@ -111,7 +117,7 @@ fn seeds() {
         "scheduler::one",
         (SEEDS, 1),
         &[&FAULTS, &WORK],
-        &rules::CEILINGS,
+        &RULES,
     );
 }
 

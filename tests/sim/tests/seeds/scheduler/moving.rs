@@ -1,8 +1,8 @@
 //! The scheduler's seeds in which the operator moves volumes to other agents. All rules apply.
 
+use super::cluster;
 use super::plan::Plan;
-use super::{cluster, rules};
-use crate::seams::{Fate, Memory, Seam, Seams};
+use crate::seams::{Bug, Fate, Memory, Seam, Seams};
 
 const SEEDS: u64 = 50;
 
@@ -26,7 +26,7 @@ fn seeds() {
         "scheduler::moving::one",
         (SEEDS, DIVISOR),
         &[&EXPECTED],
-        &rules::CEILINGS_WITH_MOVES,
+        &["moves"],
     );
 }
 
@@ -45,11 +45,30 @@ fn finishes_a_cancelled_move(seam: Seam<'_>, _: &mut Memory) -> Fate {
     Fate::Passes
 }
 
+/// Hides each move's progress, so that the operator cancels before it has asked for the stop.
+fn stops_for_a_cancelled_move(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    if let Seam::Request(request) = seam {
+        if request.method == "GET" && request.path.ends_with("/move") {
+            request.path.push_str("-progress");
+        } else if request.method == "DELETE" && request.path.contains("/move?") {
+            request.method = "POST";
+            request.path = request.path.replace("/move?", "/move/stop?");
+        }
+    }
+    Fate::Passes
+}
+
 #[test]
 fn planted_bugs_are_found() {
-    assert!((0..SEEDS).any(|seed| {
-        let seams = Seams::with(finishes_a_cancelled_move, seed);
-        let outcome = cluster::run(&Plan::with_moves(seed), seams, false);
-        outcome.violations.iter().any(|it| it.starts_with("moves"))
-    }));
+    let bugs: [(Bug, &str); 2] = [
+        (finishes_a_cancelled_move, "moves"),
+        (stops_for_a_cancelled_move, "doubt"),
+    ];
+    for (bug, rule) in bugs {
+        let is_found = (0..SEEDS).any(|seed| {
+            let outcome = cluster::run(&Plan::with_moves(seed), Seams::with(bug, seed), false);
+            outcome.violations.iter().any(|text| text.starts_with(rule))
+        });
+        assert!(is_found, "{rule} has found nothing");
+    }
 }

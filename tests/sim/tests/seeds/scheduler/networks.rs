@@ -4,8 +4,8 @@ use group_network::Report;
 use serde_json::json;
 
 use super::bugs::misstore;
+use super::cluster;
 use super::plan::Plan;
-use super::{cluster, rules};
 use crate::seams::{Bug, Fate, Memory, Seam, Seams};
 
 const SEEDS: u64 = 50;
@@ -30,7 +30,7 @@ fn seeds() {
         "scheduler::networks::one",
         (SEEDS, DIVISOR),
         &[&EXPECTED],
-        &rules::CEILINGS_WITH_NETWORKS,
+        &["names"],
     );
 }
 

@@ -231,6 +231,7 @@ impl Operator {
                     .ok()?;
             }
             Action::Rebalance(workload) => {
+                self.note(Fact::Rebalancing(workload));
                 self.call("POST", path("rebalance", workload, "")).await?;
                 self.note_success("Rebalance");
             }

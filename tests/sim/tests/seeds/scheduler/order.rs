@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
+use super::cluster;
 use super::plan::Plan;
-use super::{cluster, rules};
 use crate::seams::{Bug, Fate, Memory, Seam, Seams};
 
 const SEEDS: u64 = 50;
@@ -28,7 +28,7 @@ fn seeds() {
         "scheduler::order::one",
         (SEEDS, DIVISOR),
         &[&EXPECTED],
-        &rules::CEILINGS_WITH_ORDER,
+        &["order"],
     );
 }
 

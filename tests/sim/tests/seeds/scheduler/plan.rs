@@ -52,7 +52,7 @@ pub struct Plan {
     pub workloads: Vec<Workload>,
     /// The operator's work, with the times when it is due.
     pub actions: Vec<(Duration, Action)>,
-    /// Its work once the daemons have recovered from all faults, when no rule has an excuse.
+    /// Its work once the daemons have recovered from all faults, when no outage limits the rules.
     pub late_actions: Vec<Action>,
     /// The faults around a restore. Their times count from [`Action::StartFaults`].
     pub late_faults: Vec<Fault>,

@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use super::bugs::misread;
+use super::cluster;
 use super::plan::Plan;
-use super::{cluster, rules};
 use crate::seams::{Bug, Fate, Memory, Seam, Seams};
 
 const SEEDS: u64 = 40;
@@ -22,7 +22,7 @@ fn seeds() {
         "scheduler::ports::one",
         (SEEDS, DIVISOR),
         &[&EXPECTED],
-        &rules::CEILINGS_WITH_PORTS,
+        &["requests", "loopback"],
     );
 }
 

@@ -1,7 +1,7 @@
 //! The scheduler's seeds in which a team's project has everything at once. All rules apply.
 
+use super::cluster;
 use super::plan::{Lasting, Plan, Remedy};
-use super::{cluster, rules};
 use crate::seams::{Fate, Memory, Seam, Seams};
 
 const SEEDS: u64 = 50;
@@ -27,7 +27,7 @@ fn seeds() {
         "scheduler::project::one",
         (SEEDS, DIVISOR),
         &[&EXPECTED],
-        &rules::CEILINGS_WITH_GROUP_VOLUMES,
+        &["data", "moves", "newest", "once", "places"],
     );
 }
 

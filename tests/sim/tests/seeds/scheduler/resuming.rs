@@ -1,7 +1,7 @@
 //! The scheduler's seeds with a job that has `resume` and a volume. All rules apply.
 
+use super::cluster;
 use super::plan::Plan;
-use super::{cluster, rules};
 use crate::seams::{Fate, Memory, Seam, Seams};
 
 const SEEDS: u64 = 50;
@@ -26,7 +26,7 @@ fn seeds() {
         "scheduler::resuming::one",
         (SEEDS, DIVISOR),
         &[&EXPECTED],
-        &rules::CEILINGS_WITH_RESUMING,
+        &["resume"],
     );
 }
 

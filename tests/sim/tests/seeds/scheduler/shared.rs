@@ -4,7 +4,7 @@ use master_core::allocator::messages::{UpdateEarmarks, UpdateUrgentNeeds};
 use messages::internal::{KillTaskMessage, RunTaskMessage};
 
 use super::plan::Plan;
-use super::{cluster, rivals, rules};
+use super::{cluster, rivals};
 use crate::seams::Fate::{self, Passes, Vanishes};
 use crate::seams::{Bug, Memory, Seam, Seams};
 
@@ -29,7 +29,7 @@ fn seeds() {
         "scheduler::shared::one",
         (SEEDS, DIVISOR),
         &[&EXPECTED],
-        &rules::CEILINGS_WITH_RIVALS,
+        &["preemption", "room"],
     );
 }
 

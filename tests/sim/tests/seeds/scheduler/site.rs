@@ -10,15 +10,15 @@ use group_network::List;
 use model::ids::TaskId;
 use runtime::Node;
 use scheduler_core::backend::Backend;
-use scheduler_core::state::{State, Workload};
-use scheduler_core::{Name, Timestamp, Version};
-use scheduler_formats::status::Status;
+use scheduler_core::state::State;
+use scheduler_core::{Name, Version};
 use simulator::parts::Launch;
 use tokio::sync::Notify;
 use turmoil::Sim;
 
 use super::facts::Fact;
 use super::plan::Plan;
+use super::stops::program_of;
 use super::store::Disk;
 use super::workloads::Program;
 use super::{executor, host, operator, rivals, router, storage};
@@ -279,12 +279,8 @@ impl Shared {
             }
             let workloads = state.workloads.iter();
             for (name, workload) in workloads.filter(|it| !it.1.is_proxy()) {
-                let program = |version: Version| {
-                    let only =
-                        Workload::new(name.clone(), Arc::clone(&workload.revisions[&version]));
-                    let command = Status::brief(&only, &state, Timestamp::default()).command;
-                    Program::find(&command).expect("each command is a program")
-                };
+                let program =
+                    |version: Version| program_of(name, &workload.revisions[&version], &state);
                 let (version, known) = (
                     workload.current.version,
                     self.stable.entry(name.clone()).or_default(),
@@ -292,7 +288,17 @@ impl Shared {
                 let mut stable = workload.stable.filter(|it| *known < Some(*it));
                 *known = workload.stable.max(*known);
                 let established = |version| Fact::Established(program(version));
-                facts.extend(stable.take_if(|it| *it < version).map(established));
+                if let Some(earlier) = stable.take_if(|it| *it < version) {
+                    facts.push(established(earlier));
+                    // A version can come and go within one batch, and the next one must then count as news.
+                    let unseen = self
+                        .versions
+                        .get_mut(name)
+                        .filter(|(known, _)| *known < earlier);
+                    if let Some(latest) = unseen {
+                        *latest = (earlier, program(earlier));
+                    }
+                }
                 if self
                     .versions
                     .get(name)

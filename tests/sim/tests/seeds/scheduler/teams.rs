@@ -2,8 +2,8 @@
 
 use master_core::allocator::messages::UpdateEarmarks;
 
+use super::cluster;
 use super::plan::Plan;
-use super::{cluster, rules};
 use crate::seams::{Fate, Memory, Seam, Seams};
 
 const SEEDS: u64 = 20;
@@ -19,7 +19,7 @@ fn seeds() {
         "scheduler::teams::one",
         (SEEDS, DIVISOR),
         &[&["BatchEnded", "RivalKilled"]],
-        &rules::CEILINGS_WITH_TEAMS,
+        &["shares"],
     );
 }
 

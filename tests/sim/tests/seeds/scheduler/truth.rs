@@ -10,13 +10,14 @@ use master_core::Snapshot;
 use messages::v1::TaskState;
 use model::ids::{AgentId, TaskId};
 use model::task_state::TaskStateExt as _;
+use scheduler_core::plan::StopReason;
 use scheduler_core::proxy::PublishedPort;
 
-use super::facts::{Address, Change, Fact, Launch};
+use super::facts::{Address, Change, Fact, Launch, Run};
 use super::plan::{BACKUP, Part, Plan};
 use super::rivals;
 use super::workloads::{Flaw, Layout, Program, Service};
-use crate::cases::{Case, Cases};
+use crate::cases::{Case, Cases, Limit};
 use crate::events::Event;
 use crate::faults;
 
@@ -41,6 +42,12 @@ pub struct Truth {
     pub pods: BTreeMap<TaskId, TaskId>,
     /// The proxies that run.
     pub proxies: BTreeMap<TaskId, Proxy>,
+    /// The scheduler's latest decision to end each task, whose launch may still be on its way.
+    pub stops: BTreeMap<TaskId, Decision>,
+    /// The tasks whose success an agent has reported.
+    reported: BTreeSet<TaskId>,
+    /// Time of the operator's export.
+    exported: Duration,
     /// Time of the operator's restore.
     pub restored: Option<Duration>,
     /// The tasks that were launched between the export and the restore.
@@ -51,8 +58,10 @@ pub struct Truth {
     pub unreachable: BTreeSet<AgentId>,
     /// The volumes on which a task was launched, by their IDs.
     pub volumes: BTreeMap<String, Volume>,
-    /// The IDs of the volumes that agents have created.
-    pub created: BTreeSet<String>,
+    /// The time at which each volume was created on its agent, by its ID.
+    pub created: BTreeMap<String, Duration>,
+    /// The last time at which the operator wanted a volume's instances stopped for a move, by its ID.
+    stops_asked: BTreeMap<String, Duration>,
     /// The IDs of those that have got the data of an archive.
     pub filled: BTreeSet<String>,
     /// The volumes into which the operator has copied data, by their IDs.
@@ -115,6 +124,13 @@ pub struct Task {
     pub ended: Option<Duration>,
 }
 
+/// The scheduler's decision to end a task.
+#[derive(Debug)]
+pub struct Decision {
+    pub at: Duration,
+    pub reason: StopReason,
+}
+
 #[derive(Debug)]
 pub struct Proxy {
     pub agent: usize,
@@ -129,6 +145,8 @@ pub struct Volume {
     /// The workload whose removal deletes it.
     pub workload: usize,
     pub agent: usize,
+    /// A time at which the scheduler already had its record.
+    pub recorded: Duration,
     /// Times of the first and of the latest launch on it.
     pub first_sent: Duration,
     pub last_sent: Duration,
@@ -142,8 +160,6 @@ pub struct Volume {
     pub is_given_up: bool,
     /// The last time at which the operator has asked for it.
     pub chosen: Option<Duration>,
-    /// The last time at which the operator wanted its instance stopped for a move.
-    pub stop_asked: Option<Duration>,
 }
 
 #[derive(Debug)]
@@ -226,12 +242,16 @@ impl Truth {
             tasks: BTreeMap::new(),
             pods: BTreeMap::new(),
             proxies: BTreeMap::new(),
+            stops: BTreeMap::new(),
+            reported: BTreeSet::new(),
+            exported: Duration::ZERO,
+            stops_asked: BTreeMap::new(),
             forgotten: BTreeSet::new(),
             assigned: BTreeMap::new(),
             unreachable: BTreeSet::new(),
             restored: None,
             volumes: BTreeMap::new(),
-            created: BTreeSet::new(),
+            created: BTreeMap::new(),
             filled: BTreeSet::new(),
             copies: BTreeMap::new(),
             agents: vec![Agent::default(); plan.cluster.agents.len()],
@@ -269,25 +289,46 @@ impl Truth {
         self.disturbance.is_none_or(|it| it.1 <= time.min(self.now))
     }
 
-    /// Counts a case of a rule. Returns whether the promise is broken without an excuse.
-    pub fn violates(
-        &self,
-        rule: &'static str,
-        is_broken: bool,
-        excuses: &[(bool, &'static str)],
-    ) -> bool {
-        let case = match excuses.iter().find(|it| it.0) {
-            None => Case::Judged,
-            Some((_, excuse)) if is_broken => Case::Forgiven(excuse),
-            Some(_) => Case::NotApplicable,
-        };
+    /// Counts a case of a rule, given whether it lies beyond each of the promise's `limits`. Returns whether the promise
+    /// holds there, and is broken.
+    pub fn violates(&self, rule: &'static str, is_broken: bool, limits: &[(bool, Limit)]) -> bool {
+        let beyond = limits.iter().find(|(is_beyond, _)| *is_beyond);
+        let case = beyond.map_or(Case::Judged, |(_, limit)| Case::Beyond(*limit));
         *self.cases.borrow_mut().entry((rule, case)).or_default() += 1;
         is_broken && case == Case::Judged
     }
 
-    /// Counts a case for which a rule has no excuse.
+    /// Counts a case of a promise without limits.
     pub fn count_judged(&self, rule: &'static str) {
         self.violates(rule, false, &[]);
+    }
+
+    /// Returns the time at which the scheduler decided on a launch.
+    pub fn assigned_at(&self, task: &TaskId) -> Duration {
+        self.assigned.get(task).map_or(self.now, |(_, at)| *at)
+    }
+
+    /// Returns the scheduler's reason for ending a task, if it has decided to.
+    pub fn stop_reason(&self, task: &Task) -> Option<&StopReason> {
+        Some(&self.stops.get(&task.launch.task)?.reason)
+    }
+
+    /// Returns the count on which the stop of a task rests. `None` if it rests on a removal.
+    pub fn count_at_stop(&self, task: &Task) -> Option<usize> {
+        let decided = self
+            .stops
+            .get(&task.launch.task)
+            .map_or(self.now, |stop| stop.at);
+        let counts = self
+            .wishes_at(task.workload(), decided)
+            .map(|wish| wish.count);
+        Some(counts.min()?? as usize)
+    }
+
+    /// Returns whether a fault of a daemon or link may have kept a task's success from the scheduler.
+    pub fn is_success_unconfirmed(&self, task: &TaskId, agent: &AgentId, sent: Duration) -> bool {
+        let is_lost = self.unreachable.contains(agent) || self.is_former(agent);
+        !self.is_calm_since(sent) && (is_lost || !self.reported.contains(task))
     }
 
     /// Returns whether a restore has lost the record of a task's launch.
@@ -308,7 +349,7 @@ impl Truth {
     }
 
     /// Protects the tasks again that were unreachable or frozen, and have been back for long enough.
-    pub fn end_excuses(&mut self) {
+    pub fn forget_losses(&mut self) {
         let horizon = self.horizon();
         if !self.is_calm_since(horizon) {
             return;
@@ -318,6 +359,15 @@ impl Truth {
             let is_back = agent.id.as_ref() == Some(&task.launch.agent_id)
                 && agent.usable_since.is_some_and(|it| it < horizon);
             task.lost.take_if(|lost| is_back && *lost < horizon);
+            // A stop that no kill has followed was lost with its leader.
+            if task.lost.is_none()
+                && self
+                    .stops
+                    .get(&task.launch.task)
+                    .is_some_and(|stop| stop.at < horizon)
+            {
+                self.stops.remove(&task.launch.task);
+            }
         }
         for proxy in self.proxies.values_mut() {
             let is_back = (self.agents[proxy.agent].usable_since).is_some_and(|it| it < horizon);
@@ -372,6 +422,18 @@ impl Truth {
         &wishes[wishes.iter().rposition(is_older).unwrap_or(0)..]
     }
 
+    /// Iterates over the wishes that the scheduler may have followed at a time: the last one that it had answered, and one
+    /// that it was handling. A restore brings back those since the export, until the user asks anew.
+    pub fn wishes_at(&self, workload: usize, time: Duration) -> impl Iterator<Item = &Wish> {
+        let oldest = self.wishes_since(workload, time).first();
+        let is_lost = self.restored.is_some_and(|restored| {
+            restored <= time && oldest.is_some_and(|wish| wish.asked < restored)
+        });
+        let since = if is_lost { self.exported } else { time };
+        let wishes = self.wishes_since(workload, since).iter();
+        wishes.take_while(move |wish| wish.asked <= time)
+    }
+
     /// Returns the lowest count that a call which arrives now may rest on. `None` if it may rest on
     /// a removal.
     pub fn least_count(&self, workload: usize) -> Option<usize> {
@@ -395,11 +457,12 @@ impl Truth {
 
     /// Returns whether the operator has asked for a task's stop, in order to move its volume.
     pub fn is_stopped_for_move(&self, task: &Task) -> bool {
+        let launched = self.assigned_at(&task.launch.task);
         let mut asked = task
             .launch
             .volumes()
-            .filter_map(|it| self.volumes[it].stop_asked);
-        asked.any(|it| it >= task.sent.min(self.horizon()))
+            .filter_map(|id| self.stops_asked.get(id));
+        asked.any(|at| *at >= launched.min(self.horizon()))
     }
 
     /// Returns whether a task has been launched on a copy of this volume.
@@ -414,11 +477,15 @@ impl Truth {
         self.is_old_copy(id) || copies.any(|it| it.from == id && it.stage == CopyStage::Confirmed)
     }
 
-    /// Returns whether a job has been triggered, so that not all its runs are its schedule's.
-    pub fn was_triggered(&self, workload: usize) -> bool {
-        self.wishes[workload]
+    /// Returns whether a trigger has made a run. If its answer was lost, only the run's time tells.
+    pub fn is_triggered(&self, workload: usize, run: Run) -> bool {
+        let mut triggers = self.wishes[workload]
             .iter()
-            .any(|it| it.change == Change::Trigger)
+            .filter(|wish| wish.change == Change::Trigger);
+        triggers.any(|wish| {
+            wish.run
+                .map_or(!run.is_scheduled(), |number| number == run.number)
+        })
     }
 
     /// Returns whether the operator knows that a service runs nowhere, because the agent of its last
@@ -432,12 +499,7 @@ impl Truth {
             && !self.tasks_of(workload).any(Task::runs)
     }
 
-    /// Returns whether the cluster may have been full.
-    pub fn was_filled(&self) -> bool {
-        !self.plan.rivals.is_empty() || self.has_had_filler()
-    }
-
-    /// The same for the time since `since`. Rivals count only until they have ended.
+    /// Returns whether the cluster may have been full since a time. Rivals count only until they have ended.
     pub fn was_filled_since(&self, since: Duration) -> bool {
         self.rivals_until >= Some(since) || self.has_had_filler()
     }
@@ -447,31 +509,37 @@ impl Truth {
         workloads.any(|(it, wishes)| it.layout() == Some(Layout::Filler) && !wishes.is_empty())
     }
 
-    /// Returns whether a service, its job or a service that it waits for has given cause to undo a version.
-    pub fn has_had_own_trouble(&self, workload: usize) -> bool {
+    /// Returns whether a service, its job or a service that it waits for has given cause since a time to undo a version.
+    pub fn has_had_own_trouble(&self, workload: usize, since: Duration) -> bool {
         let Some(service) = self.service(workload) else {
             return false;
         };
         let is_flawed = |it: &Wish| it.program().is_some_and(|it| it.flaw != Flaw::None);
         let takes_back = |it: &Wish| it.count.is_none() || it.change == Change::Rollback;
+        let has_failed = |attempt: &Task| {
+            attempt.ended >= Some(since) && (attempt.is_cut_short || !attempt.has_succeeded)
+        };
         let mut attempts = self
             .plan
             .jobs_before(workload)
             .flat_map(|it| self.tasks_of(it));
-        self.wishes[workload].iter().any(is_flawed)
-            || self.tasks_of(workload).any(|it| it.lost.is_some())
-            || attempts.any(|it| it.is_cut_short || (it.ended.is_some() && !it.has_succeeded))
+        self.wishes_since(workload, since).iter().any(is_flawed)
+            || self.tasks_of(workload).any(|it| it.lost >= Some(since))
+            || attempts.any(has_failed)
             || service.after.is_some_and(|it| {
-                self.has_had_own_trouble(it) || self.wishes[it].iter().any(takes_back)
+                self.has_had_own_trouble(it, since)
+                    || self.wishes_since(it, since).iter().any(takes_back)
             })
     }
 
-    /// Returns whether anything has happened for which any rollout may run out of time.
-    pub fn has_had_common_trouble(&self) -> bool {
-        !self.is_calm_since(Duration::ZERO)
-            || self.was_filled()
-            || self.quota_until.is_some()
-            || self.agents.iter().any(|it| it.drained.is_some())
+    /// Returns whether a launch may have found no room since a time.
+    pub fn has_lacked_room(&self, since: Duration) -> bool {
+        self.was_filled_since(since)
+            || self.quota_until >= Some(since)
+            || self
+                .agents
+                .iter()
+                .any(|agent| agent.drained.is_some_and(|end| since < end + RECOVERY))
     }
 
     /// Returns whether a service has exactly the wanted instances, and all serve its latest version, or have finished it.
@@ -613,7 +681,7 @@ impl Truth {
                     },
                 );
             }
-            Event::VolumeMade(_, id) => _ = self.created.insert(id.clone()),
+            Event::VolumeMade(_, id) => _ = self.created.entry(id.clone()).or_insert(now),
             Event::VolumeDeleted(_, id) => {
                 self.volumes
                     .get_mut(id)
@@ -665,10 +733,16 @@ impl Truth {
                 let before = self.defined[program.workload].replace(*program);
                 self.replaced.extend(before.map(|it| (it, now)));
             }
-            Fact::StopAsked(id) => {
-                let volume = self.volumes.get_mut(id).into_iter();
-                volume.for_each(|it| it.stop_asked = Some(now));
+            Fact::StopAsked(id) => _ = self.stops_asked.insert(id.clone(), now),
+            Fact::Stopping(stop) => {
+                let decision = Decision {
+                    at: now,
+                    reason: stop.reason.clone(),
+                };
+                self.stops.insert(stop.task.clone(), decision);
             }
+            Fact::SuccessReported(task) => _ = self.reported.insert(task.clone()),
+            Fact::Exported => self.exported = now,
             Fact::Copying(from, to) => {
                 let copy = VolumeCopy {
                     from: from.clone(),
@@ -764,14 +838,13 @@ impl Truth {
             | Fact::Established(_)
             | Fact::Evacuated(_)
             | Fact::Probed(_)
-            | Fact::Exported
+            | Fact::Rebalancing(_)
             | Fact::Listed(..)
             | Fact::LimitReached(_)
             | Fact::RivalSent(..)
             | Fact::RivalKilled(_)
             | Fact::BatchEnded(_)
             | Fact::Batch(..)
-            | Fact::CommandFinished(_)
             | Fact::FailedCheck(_) => {}
         }
     }
@@ -818,6 +891,7 @@ impl Truth {
         for sidecar in &launch.sidecars {
             self.pods.insert(sidecar.clone(), launch.task.clone());
         }
+        let assigned = self.assigned_at(&launch.task);
         for id in launch.volumes() {
             let is_shared = launch.shared.contains(id);
             // The IDs of an instance's tasks differ only in their last part. A job has one instance at a time.
@@ -833,6 +907,10 @@ impl Truth {
                     launch.program.workload
                 },
                 agent: launch.agent,
+                recorded: self
+                    .created
+                    .get(id)
+                    .map_or(assigned, |made| assigned.min(*made)),
                 first_sent: now,
                 last_sent: now,
                 has_data: false,
@@ -841,7 +919,6 @@ impl Truth {
                 is_on_gone_agent: false,
                 is_given_up: false,
                 chosen: None,
-                stop_asked: None,
             });
             (volume.last_sent, volume.is_given_up) = (now, false);
         }

@@ -125,7 +125,7 @@ impl Operator {
         while !self
             .scene
             .observer
-            .with_rules(|it| copies.values().all(|id| it.truth.created.contains(id)))
+            .with_rules(|it| copies.values().all(|id| it.truth.created.contains_key(id)))
         {
             attempts.next()?;
             sleep(PAUSE).await;

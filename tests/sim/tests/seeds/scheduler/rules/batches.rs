@@ -157,7 +157,7 @@ impl Rule for Batches {
                 container, state, ..
             } if state.is_terminal() => self.stop(|it| it.container == *container),
             Event::Exited { container, .. } => self.stop(|it| it.container == *container),
-            Event::Fact(Fact::CommandFinished(task)) => _ = self.finished.insert(task.clone()),
+            Event::Fact(Fact::SuccessReported(task)) => _ = self.finished.insert(task.clone()),
             Event::Fact(Fact::PowerLost(agent)) => _ = self.away.insert(*agent, truth.now),
             Event::Fact(Fact::Unreachable(id) | Fact::MarkedGone(id)) => {
                 self.away

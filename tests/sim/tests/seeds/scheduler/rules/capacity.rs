@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::Rule;
+use crate::cases::Limit;
 use crate::events::Event;
 use crate::scheduler::facts::Fact;
 use crate::scheduler::truth::{Task, Truth};
@@ -38,27 +39,18 @@ fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
         Layout::Volumes => share(count).min(count.saturating_sub(1)),
         Layout::Singleton | Layout::Filler => 0,
     };
-    let minimum = minimum_of(count);
-    if minimum == 0 || victim.serves_from.is_none() {
+    // The user may have asked for more again, after the scheduler had begun this stop.
+    let minimum = minimum_of(count.min(truth.count_at_stop(victim)?));
+    if minimum == 0 || !victim.answers() {
         return None;
     }
     let is_short = others.iter().filter(|it| it.serves()).count() < minimum;
-    let earlier = truth.least_count(workload).map_or(0, minimum_of);
-    let excuses = [
-        (
-            !truth.is_established(victim),
-            "the stopped task may not have looked available",
-        ),
-        (
-            is_short && others.len() >= minimum,
-            "the loss of another task may be unknown",
-        ),
-        (
-            is_short && others.len() >= earlier,
-            "the stop may follow an earlier request",
-        ),
+    let limits = [
+        (victim.lost.is_some(), Limit::Unreachable),
+        (!truth.is_established(victim), Limit::Delay),
+        (is_short && others.len() >= minimum, Limit::Delay),
     ];
-    truth.violates("capacity", is_short, &excuses).then(|| {
+    truth.violates("capacity", is_short, &limits).then(|| {
         let (task, rest) = (&victim.launch.task, truth.describe(workload));
         format!("{task} was stopped, which leaves fewer than {minimum}: {rest}")
     })
@@ -82,12 +74,9 @@ impl Rule for Capacity {
                     let is_wanted = truth.least_count(it.workload()).is_some();
                     is_wanted && truth.service(it.workload()).is_some_and(Service::can_move)
                 });
-                let excuses = [(
-                    !truth.is_calm_since(truth.horizon()),
-                    "an agent was emptied during a disturbance",
-                )];
+                let limits = [(!truth.is_calm_since(truth.horizon()), Limit::Outage)];
                 let task = truth
-                    .violates("capacity", task.is_some(), &excuses)
+                    .violates("capacity", task.is_some(), &limits)
                     .then_some(task)??;
                 Some(format!(
                     "agent {agent} is called empty, and has {}",

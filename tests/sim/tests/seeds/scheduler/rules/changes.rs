@@ -7,6 +7,7 @@ use std::time::Duration;
 use simulator::parts::EPOCH;
 
 use super::{Expectation, Report, Rule};
+use crate::cases::Limit;
 use crate::events::Event;
 use crate::scheduler::facts::{Change, Fact, Launch, Run};
 use crate::scheduler::truth::Truth;
@@ -29,28 +30,21 @@ fn check_run(launch: &Launch, job: Job, truth: &Truth) -> Option<String> {
     let runs = BTreeSet::from_iter(truth.tasks_of(workload).filter_map(|it| it.launch.run));
     // A schedule that began in the past may be due when its job is created.
     let removals = wishes.iter().filter(|it| it.count.is_none()).count();
-    let (count, allowed) = match job.trigger {
+    let unscheduled = runs.iter().copied().filter(is_unscheduled).count();
+    let has_too_many = match job.trigger {
         // `order.rs` judges these runs.
         Trigger::Deploy => return None,
-        Trigger::Manual => (runs.len(), triggers),
-        Trigger::Daily if !truth.has_clock_stepped => (runs.len(), triggers + removals + 1),
-        _ => (
-            runs.iter().copied().filter(is_unscheduled).count(),
-            triggers + removals + 1,
-        ),
+        Trigger::Manual => truth.violates("changes", runs.len() > triggers, &[]),
+        _ if unscheduled > triggers + removals + 1 => true,
+        Trigger::Daily => {
+            let limits = [(truth.has_clock_stepped, Limit::ClockStep)];
+            truth.violates("changes", runs.len() > triggers + removals + 1, &limits)
+        }
+        _ => truth.violates("changes", false, &[]),
     };
-    let is_extra = job.trigger == Trigger::Daily && count <= allowed && runs.len() > allowed;
-    truth.violates(
-        "changes",
-        is_extra,
-        &[(
-            is_extra,
-            "a step of the clock may have made a daily run due",
-        )],
-    );
-    if count > allowed {
+    if has_too_many {
         return Some(format!(
-            "w{workload} has {count} runs after {triggers} triggers: {runs:?}"
+            "w{workload} has {runs:?} after {triggers} triggers"
         ));
     }
     // Only a run that was due before the pause may still start.
@@ -64,19 +58,9 @@ fn check_run(launch: &Launch, job: Job, truth: &Truth) -> Option<String> {
         });
     let was_paused = pauses.next() == Some(true) && pauses.all(|it| it);
     let began = truth.wishes_since(workload, due).first()?.answered?;
-    let excuses = [
-        (
-            truth.has_clock_stepped,
-            "a step of the clock hides whether a run was due in a pause",
-        ),
-        (
-            truth.was_triggered(workload),
-            "a run in a pause may have been triggered",
-        ),
-    ];
-    let is_scheduled =
-        job.trigger == Trigger::Periodic && (run.is_scheduled() || !truth.was_triggered(workload));
-    (is_scheduled && was_paused && began < due && truth.violates("changes", true, &excuses))
+    let limits = [(truth.has_clock_stepped, Limit::ClockStep)];
+    let is_scheduled = job.trigger == Trigger::Periodic && !truth.is_triggered(workload, run);
+    (is_scheduled && was_paused && began < due && truth.violates("changes", true, &limits))
         .then(|| format!("{} was due while its job was paused", launch.task))
 }
 

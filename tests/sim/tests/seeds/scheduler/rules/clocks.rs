@@ -7,6 +7,7 @@ use std::time::Duration;
 use model::ids::TaskId;
 
 use super::{Expectation, Report, Rule};
+use crate::cases::Limit;
 use crate::events::Event;
 use crate::scheduler::facts::{Change, Fact, Launch};
 use crate::scheduler::truth::{LAG, Truth};
@@ -27,21 +28,14 @@ fn check_retry(launch: &Launch, truth: &Truth) -> Option<String> {
         .tasks_of(launch.program.workload)
         .filter(|it| it.launch.run == Some(run));
     let mut earlier = attempts.filter(|it| it.started.is_some());
-    let is_new = !truth.is_forgotten(&truth.tasks[&launch.task]);
     earlier.find_map(|attempt| {
         let (delay, tick) = (truth.now - attempt.ended?, truth.plan.cluster.tick);
-        let excuses = [
-            (
-                truth.gone.contains(&attempt.launch.agent_id),
-                "the attempt was given up with its agent",
-            ),
-            (
-                is_new && truth.is_forgotten(attempt),
-                "a restore has lost the attempt",
-            ),
-        ];
+        let limits = [(
+            truth.gone.contains(&attempt.launch.agent_id),
+            Limit::GivenUp,
+        )];
         truth
-            .violates("clocks", delay + tick < RETRY_DELAY, &excuses)
+            .violates("clocks", delay + tick < RETRY_DELAY, &limits)
             .then(|| format!("{} is a retry after only {delay:?}", launch.task))
     })
 }
@@ -58,10 +52,7 @@ impl Rule for Clocks {
                 truth.violates(
                     "clocks",
                     false,
-                    &[(
-                        !truth.is_calm_since(last),
-                        "a disturbance may delay a check",
-                    )],
+                    &[(!truth.is_calm_since(last), Limit::Outage)],
                 );
                 None
             }
@@ -88,6 +79,9 @@ impl Rule for Clocks {
     }
 
     fn unmet(&self, expectation: &Expectation, report: &Report, truth: &Truth) -> Option<String> {
+        if expectation.despite.is_some() {
+            return None;
+        }
         let mut workloads = truth.plan.workloads.iter().enumerate();
         workloads.find_map(|(workload, it)| {
             it.job().filter(|it| it.trigger == Trigger::Periodic)?;
@@ -103,13 +97,9 @@ impl Rule for Clocks {
             let mut runs = truth
                 .tasks_of(workload)
                 .filter(|it| it.sent > expectation.since);
-            let excuses = [(
-                expectation.despite.is_some(),
-                "a lasting trouble may hold up a schedule",
-            )];
             let summary = report.statuses[workload].as_ref().map(|it| &it["summary"]);
             let has_stopped = !runs.any(|it| it.launch.run.is_some_and(|it| it.is_scheduled()));
-            (!is_paused && truth.violates("clocks", has_stopped, &excuses))
+            (!is_paused && truth.violates("clocks", has_stopped, &[]))
                 .then(|| format!("the schedule of w{workload} has stopped: {summary:?}"))
         })
     }

@@ -2,6 +2,7 @@
 //! removal leaves the volumes, and they are listed. A group's volume is only deleted with the group, and is always listed.
 
 use super::{Expectation, Report, Rule};
+use crate::cases::Limit;
 use crate::events::Event;
 use crate::scheduler::facts::Change;
 use crate::scheduler::truth::{Task, Truth, Volume, Wish};
@@ -12,13 +13,10 @@ fn names(wish: &Wish, id: &str) -> bool {
     matches!(&wish.change, Change::Destroy(it) if it == id)
 }
 
-/// Returns whether the operator may have asked for a volume's deletion.
+/// Returns whether the operator has asked for a volume's deletion, by its name or by a removal that found it there.
 pub fn may_be_deleted(id: &str, volume: &Volume, truth: &Truth) -> bool {
     let wishes = &truth.wishes[volume.workload];
-    let is_recent = |it: &Wish| {
-        it.answered
-            .is_none_or(|it| it >= volume.first_sent.min(truth.horizon()))
-    };
+    let is_recent = |it: &Wish| it.answered.is_none_or(|it| it >= volume.recorded);
     wishes
         .iter()
         .any(|it| names(it, id) || (it.change == Change::Remove && is_recent(it)))
@@ -42,33 +40,22 @@ impl Rule for Data {
             return None;
         };
         let volume = truth.volumes.get(id).filter(|it| it.has_data)?;
-        let is_allowed = may_be_deleted(id, volume, truth);
-        let is_unclear = is_allowed && !must_be_deleted(id, volume, truth);
-        truth.violates(
-            "data",
-            is_unclear,
-            &[(is_unclear, "a removal may have meant the volume")],
-        );
-        (!is_allowed).then(|| format!("{id} had data, and was deleted unasked"))
+        truth
+            .violates("data", !may_be_deleted(id, volume, truth), &[])
+            .then(|| format!("{id} had data, and was deleted unasked"))
     }
 
     fn unmet(&self, expectation: &Expectation, report: &Report, truth: &Truth) -> Option<String> {
+        if expectation.despite.is_some() {
+            return None;
+        }
         let volumes = truth.volumes.iter();
         volumes
             .filter(|(_, it)| it.has_data && !it.is_deleted)
             .find_map(|(id, volume)| {
                 let is_due = must_be_deleted(id, volume, truth);
-                let excuses = [
-                    (
-                        expectation.despite.is_some(),
-                        "a lasting trouble may hide the volume",
-                    ),
-                    (
-                        is_due && volume.is_on_gone_agent,
-                        "the agent of a volume to delete is gone",
-                    ),
-                ];
-                if truth.violates("data", is_due, &excuses) {
+                let limits = [(is_due && volume.is_on_gone_agent, Limit::GivenUp)];
+                if truth.violates("data", is_due, &limits) {
                     return Some(format!("{id} is not deleted, as was asked"));
                 }
                 let is_left = truth.count(volume.workload).is_none()
@@ -80,16 +67,9 @@ impl Rule for Data {
                 let is_used = users.clone().any(Task::runs);
                 let is_listed = report.volumes.to_string().contains(id);
                 let is_forgotten = users.all(|it| truth.is_forgotten(it));
-                let excuses = [(
-                    is_forgotten && volume.is_on_gone_agent,
-                    "only a lost state knew the volume, and its agent is gone",
-                )];
-                (expectation.despite.is_none()
-                    && is_left
-                    && !is_used
-                    && !is_listed
-                    && truth.violates("data", true, &excuses))
-                .then(|| format!("{id} was left, and is not in {}", report.volumes))
+                let limits = [(is_forgotten && volume.is_on_gone_agent, Limit::GivenUp)];
+                (is_left && !is_used && !is_listed && truth.violates("data", true, &limits))
+                    .then(|| format!("{id} was left, and is not in {}", report.volumes))
             })
     }
 }

@@ -1,97 +1,130 @@
-//! Doubt is not death: the scheduler stops a healthy instance only to replace it by another version,
-//! to move it, or because there are too many. A single failed check, an incomplete list of agents
-//! and the scheduler's own outage or isolation are no reasons.
+//! Doubt is not death: the reason for which the scheduler stops a task is true. A single failed check, an incomplete list
+//! of agents and the scheduler's own outage or isolation are no reasons.
 
-use std::collections::BTreeMap;
-use std::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use model::ids::TaskId;
+use scheduler_core::plan::StopReason;
 
 use super::Rule;
+use crate::cases::Limit;
 use crate::events::Event;
-use crate::scheduler::facts::{Change, Fact};
-use crate::scheduler::truth::{LAG, Task, Truth};
+use crate::scheduler::facts::{Change, Fact, Stop};
+use crate::scheduler::truth::{Task, Truth};
 use crate::scheduler::workloads::{Flaw, Layout};
 
 #[derive(Default)]
 pub struct Doubt {
-    /// The time at which each workload has last returned to an earlier program.
-    returned: BTreeMap<usize, Duration>,
+    /// The tasks that were stopped for a true reason.
+    justified: BTreeSet<TaskId>,
+    /// The false reasons. They count only at the kill, because a deposed leader's decisions have no effect.
+    unjustified: BTreeMap<TaskId, String>,
+    /// The services that the operator has ever asked to spread anew.
+    rebalanced: BTreeSet<usize>,
 }
 
-/// Returns whether the scheduler may have seen more than `count` instances of a kind.
-fn may_be_surplus(
-    victim: &Task,
-    count: usize,
-    is_of_kind: impl Fn(&Task) -> bool,
-    truth: &Truth,
-) -> bool {
-    let horizon = truth.horizon();
-    // The user has asked for fewer, and the launches of those that were kept may have been lost.
-    let mut wishes = truth.wishes_since(victim.workload(), horizon).iter();
-    if !truth.is_calm_since(horizon) && wishes.any(|it| it.count > Some(count as u32)) {
-        return true;
-    }
-    let may_count = |it: &&Task| {
-        // One that was stopped for another reason may have counted when the victim was chosen.
-        let is_alike =
-            it.launch.program == victim.launch.program && !truth.is_draining(it.launch.agent);
-        let is_stopped = it
-            .killed
-            .is_some_and(|at| at < horizon || (is_alike && it.lost.is_none()));
-        it.launch.task != victim.launch.task
-            && is_of_kind(it)
-            && !is_stopped
-            && it.ended.is_none_or(|it| it >= horizon)
+/// Returns whether as many instances as the user wants stay beside the victim.
+fn is_surplus(victim: &Task, stop: &Stop, truth: &Truth) -> Option<bool> {
+    let (workload, program) = (victim.workload(), victim.launch.program);
+    let service = truth.service(workload)?;
+    // An instance with a volume counts in any version, and also between its tasks.
+    let counts = |task: &Task| {
+        let may_run = task.ended.is_none_or(|end| end >= truth.horizon());
+        service.layout == Layout::Volumes || (task.launch.program == program && may_run)
     };
-    let mut others = truth.tasks_of(victim.workload()).filter(may_count);
-    match truth.plan.workloads[victim.workload()].layout() {
-        Some(Layout::PerAgent) => others.any(|it| it.launch.agent == victim.launch.agent),
-        _ => others.count() >= count,
+    // A task that is unknown here has its launch on the way.
+    let staying = stop
+        .staying
+        .iter()
+        .filter(|id| truth.tasks.get(*id).is_none_or(counts));
+    if service.layout == Layout::PerAgent {
+        let agent_of = |id: &TaskId| truth.agent_ids.get(&truth.assigned.get(id)?.0).copied();
+        let has_neighbour = staying
+            .clone()
+            .any(|id| agent_of(id) == Some(victim.launch.agent));
+        return Some(has_neighbour || truth.is_draining(victim.launch.agent));
     }
+    let finished = truth
+        .tasks_of(workload)
+        .filter(|task| task.has_succeeded && task.launch.program == program);
+    let count = truth
+        .wishes_at(workload, truth.now)
+        .filter_map(|wish| wish.count)
+        .min()? as usize;
+    let wanted = if stop.is_canary {
+        count.min(service.canary)
+    } else {
+        count
+    };
+    Some(staying.count() + finished.count() >= wanted)
 }
 
-/// Judges the stop of a task that only a failure, a removal, a drain or a surplus of its kind would justify. Returns
-/// whether it has no such reason, and no excuse. `excuses` are the rule's own.
-pub(super) fn is_groundless(
-    rule: &'static str,
-    victim: &Task,
-    is_of_kind: impl Fn(&Task) -> bool,
-    excuses: &[(bool, &'static str)],
-    truth: &Truth,
-) -> bool {
-    let workload = victim.workload();
-    let is_surplus = truth.service(workload).is_some()
-        && truth
-            .least_count(workload)
-            .is_some_and(|count| may_be_surplus(victim, count, &is_of_kind, truth));
-    let staying = truth
-        .tasks_of(workload)
-        .filter(|it| is_of_kind(it) && it.killed.or(it.ending).is_none());
-    let has_reason = victim.ending.is_some()
-        || victim.is_sick
-        || truth.is_stopped_for_move(victim)
-        || victim.launch.program.flaw != Flaw::None
-        || truth.was_removed_since(workload, victim.sent)
-        || truth.agents[victim.launch.agent]
-            .drained
-            .is_some_and(|it| truth.now < it + LAG)
-        || (is_surplus && Some(staying.count()) >= truth.count(workload));
-    if has_reason {
-        truth.count_judged(rule);
-        return false;
+impl Doubt {
+    /// Returns whether a stop's reason holds at the moment of the decision.
+    fn is_true(&self, victim: &Task, stop: &Stop, truth: &Truth) -> bool {
+        let (workload, program) = (victim.workload(), victim.launch.program);
+        let mut changes = truth
+            .wishes_at(workload, truth.now)
+            .map(|wish| &wish.change);
+        let is_failing = victim.is_sick || victim.ending.is_some() || program.flaw != Flaw::None;
+        match stop.reason {
+            StopReason::Surplus => is_surplus(victim, stop, truth) == Some(true),
+            // `versions.rs` checks that the user has asked for the wanted programs.
+            StopReason::Outdated => !stop.wanted.contains(&program),
+            StopReason::Drain | StopReason::Interrupted => truth.is_draining(victim.launch.agent),
+            StopReason::Rebalance => self.rebalanced.contains(&workload),
+            StopReason::VolumesMove | StopReason::RunMoves => truth.is_stopped_for_move(victim),
+            StopReason::Displaced | StopReason::Wiped => victim
+                .launch
+                .volumes()
+                .any(|id| truth.volumes[id].is_given_up || truth.is_superseded(id)),
+            StopReason::Unhealthy(_) => is_failing,
+            StopReason::LaunchTimeout(_) => {
+                victim.started.is_none_or(|start| start >= truth.horizon())
+            }
+            StopReason::Removed { .. } => {
+                changes.any(|change| matches!(change, Change::Remove | Change::Retire))
+            }
+            // The operator kills nothing.
+            StopReason::Killed | StopReason::RunKilled => false,
+        }
     }
-    let common = [
-        (victim.lost.is_some(), "the stopped task was out of reach"),
-        (
-            truth.was_removed_since(workload, truth.horizon()),
-            "the stop may follow an earlier removal",
-        ),
-        (
-            truth.is_draining(victim.launch.agent),
-            "the stop may follow an earlier drain",
-        ),
-        (is_surplus, "the scheduler may have seen a surplus"),
-    ];
-    truth.violates(rule, true, &[&common, excuses].concat())
+
+    fn check_decision(&mut self, stop: &Stop, truth: &Truth) {
+        // A task that the master has not passed on yet has no state that could refute a reason.
+        let is_false = truth.tasks.get(&stop.task).is_some_and(|victim| {
+            let is_true = self.is_true(victim, stop, truth);
+            truth.violates(
+                "doubt",
+                !is_true,
+                &[(!is_true && victim.lost.is_some(), Limit::Unreachable)],
+            )
+        });
+        if is_false {
+            let text = format!("at {:?}, {stop:?}", truth.now);
+            self.unjustified.insert(stop.task.clone(), text);
+        } else {
+            self.justified.insert(stop.task.clone());
+        }
+    }
+
+    fn check_kill(&self, victim: &Task, truth: &Truth) -> Option<String> {
+        let (id, rest) = (&victim.launch.task, truth.describe(victim.workload()));
+        if self.justified.contains(id) {
+            return None;
+        }
+        if let Some(decision) = self.unjustified.get(id) {
+            return Some(format!("a stop's reason is false {decision}: {rest}"));
+        }
+        // Without a stop, the scheduler kills only tasks that it has given up, and the rest of a pod that has failed.
+        let limits = [(
+            victim.lost.is_some() && victim.ending.is_none(),
+            Limit::Unreachable,
+        )];
+        truth
+            .violates("doubt", victim.ending.is_none(), &limits)
+            .then(|| format!("{id} was killed without a reason: {rest}"))
+    }
 }
 
 impl Rule for Doubt {
@@ -100,55 +133,12 @@ impl Rule for Doubt {
     }
 
     fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
-        if let Event::Fact(Fact::Defined(program)) = event
-            && truth.replaced.contains_key(program)
-        {
-            self.returned.insert(program.workload, truth.now);
+        match event {
+            Event::Fact(Fact::Rebalancing(workload)) => _ = self.rebalanced.insert(*workload),
+            Event::Fact(Fact::Stopping(stop)) => self.check_decision(stop, truth),
+            Event::Fact(Fact::KillSent(task)) => return self.check_kill(&truth.tasks[task], truth),
+            _ => {}
         }
-        let Event::Fact(Fact::KillSent(task)) = event else {
-            return None;
-        };
-        let victim = &truth.tasks[task];
-        let (workload, program) = (victim.workload(), victim.launch.program);
-        // A new definition also ends the run of a job that runs on deployment.
-        let is_service = truth.service(workload).is_some();
-        if (is_service || truth.plan.part(workload).is_some())
-            && Some(program) != truth.defined[workload]
-        {
-            truth.count_judged("doubt");
-            return None;
-        }
-        // Within a step, the kill can be seen before the version that is its reason.
-        let mut wishes = truth.wishes[workload].iter().rev();
-        let last =
-            wishes.find(|it| it.answered.is_some() || !matches!(it.change, Change::Scale(_)))?;
-        let is_changing = matches!(last.change, Change::Define(..) | Change::Rollback)
-            && last
-                .answered
-                .is_none_or(|it| it + truth.plan.cluster.tick >= truth.now);
-        // After a rollback, the stop may be older than the launch's arrival at the master.
-        let launched = victim.sent.min(truth.horizon());
-        let was_outdated = truth
-            .replaced
-            .get(&program)
-            .is_some_and(|it| *it >= launched);
-        // Beside canaries, the old program also gets tasks after it was replaced.
-        let has_just_returned = self.returned.get(&workload) >= Some(&truth.horizon());
-        let excuses = [
-            (
-                is_changing,
-                "the stop may follow a request that is not answered yet",
-            ),
-            (
-                is_service && (was_outdated || has_just_returned),
-                "the stop may be older than a rollback",
-            ),
-        ];
-        is_groundless("doubt", victim, |_| true, &excuses, truth).then(|| {
-            format!(
-                "{task} was stopped without a reason: {}",
-                truth.describe(workload)
-            )
-        })
+        None
     }
 }

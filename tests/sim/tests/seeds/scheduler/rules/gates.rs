@@ -4,8 +4,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use scheduler_core::plan::StopReason;
+
 use super::Rule;
-use super::doubt::is_groundless;
+use crate::cases::Limit;
 use crate::events::Event;
 use crate::scheduler::facts::{Change, Fact};
 use crate::scheduler::truth::{Task, Truth, Wish};
@@ -74,33 +76,19 @@ impl Gates {
     fn check_start(&self, task: &Task, truth: &Truth) -> Option<String> {
         let (workload, program) = (task.workload(), task.launch.program);
         let allowed = truth.service(workload)?.canary;
-        // The kill of an earlier canary may be on its way if the program has had a pause.
-        let mut wishes = truth.wishes[workload].iter();
-        let first = wishes.find(|it| it.program() == Some(program))?;
-        let has_paused = first.attempts > 1
-            || wishes.any(|it| it.program() == Some(program) || it.count < Some(allowed as u32));
-        let runs = |it: &&Task| {
-            it.launch.program == program && it.runs() && it.killed.or(it.ending).is_none()
+        // Like any instance, a canary on a drained agent stops only after its successor has started.
+        let stays = |canary: &&Task| {
+            canary.launch.program == program
+                && canary.runs()
+                && canary.killed.or(canary.ending).is_none()
+                && truth.stop_reason(canary).is_none()
+                && !truth.is_draining(canary.launch.agent)
         };
-        let stays = |it: &&Task| {
-            it.lost.is_none()
-                && truth.agents[it.launch.agent]
-                    .drained
-                    .is_none_or(|at| at < first.asked && !truth.is_draining(it.launch.agent))
-        };
-        let count = truth.tasks_of(workload).filter(runs).count();
-        let staying = truth.tasks_of(workload).filter(runs).filter(stays).count();
-        let excuses = [
-            (
-                has_paused,
-                "the kill of an earlier canary may be on its way",
-            ),
-            (
-                count > allowed && staying <= allowed,
-                "a canary may replace a lost or drained one",
-            ),
-        ];
-        (self.is_on_trial(program, truth) && truth.violates("gates", count > allowed, &excuses))
+        let canaries = || truth.tasks_of(workload).filter(stays);
+        let count = canaries().count();
+        let reachable = canaries().filter(|canary| canary.lost.is_none()).count();
+        let limits = [(count > allowed && reachable <= allowed, Limit::Unreachable)];
+        (self.is_on_trial(program, truth) && truth.violates("gates", count > allowed, &limits))
             .then(|| {
                 format!(
                     "{count} tasks run before a promotion: {}",
@@ -116,23 +104,18 @@ impl Gates {
         let is_on_trial = |it: Program| self.is_on_trial(it, truth);
         let is_own_or_on_trial = |it: Program| it == program || is_on_trial(it);
         let mut later = history.iter().skip_while(|it| **it != program);
-        let mut wishes = truth.wishes_since(workload, truth.horizon()).iter();
+        // A request that meets the success of the version before it may become a canary, or not.
+        let answered = |it: &Wish| it.answered.unwrap_or(Duration::MAX);
         let is_serving = !is_on_trial(program)
+            && !self.was_on_trial_at(answered, program, truth)
             && is_on_trial(*history.last()?)
             && later.all(|it| is_own_or_on_trial(*it));
-        let is_in_force = wishes.all(|it| {
+        let stop = truth.stops.get(&victim.launch.task)?;
+        let is_in_force = truth.wishes_at(workload, stop.at).all(|it| {
             matches!(it.change, Change::Scale(_)) || it.program().is_some_and(is_own_or_on_trial)
         });
-        let answered = |it: &Wish| it.answered.unwrap_or(Duration::MAX);
-        let excuses = [
-            (!is_in_force, "the stop may follow another request"),
-            (
-                self.was_on_trial_at(answered, program, truth),
-                "its request met the success of the version before, so it may be a canary",
-            ),
-        ];
-        let is_alike = |it: &Task| it.launch.program == program;
-        (is_serving && is_groundless("gates", victim, is_alike, &excuses, truth)).then(|| {
+        let is_replaced = stop.reason == StopReason::Outdated;
+        (is_serving && is_in_force && truth.violates("gates", is_replaced, &[])).then(|| {
             let (task, rest) = (&victim.launch.task, truth.describe(workload));
             format!("{task} was stopped before a promotion: {rest}")
         })

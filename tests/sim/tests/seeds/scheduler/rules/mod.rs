@@ -1,7 +1,7 @@
 //! The scheduler's rules, as invariants. Each has its own file.
 //!
-//! A rule returns early only where it promises nothing. Whatever it forgives goes through [`Truth::violates`].
-//! [`Rule::unmet`] is asked again when a lasting trouble has ended, so a check that it puts off until then forgives nothing.
+//! A rule returns early only where it promises nothing. A case beyond a limit of its promise goes through [`Truth::violates`].
+//! [`Rule::unmet`] is asked again when a lasting trouble has ended, so it can put a check off until then.
 
 mod batches;
 mod capacity;
@@ -9,7 +9,6 @@ mod changes;
 mod clocks;
 mod data;
 mod doubt;
-mod excuses;
 mod gates;
 mod images;
 mod limits;
@@ -46,79 +45,15 @@ use model::ids::{AgentId, OfferId, TaskId};
 use model::task_state::TaskStateExt as _;
 use serde_json::Value;
 
-pub use self::excuses::EXCUSES;
 use super::facts::{self, Fact, Launch};
 use super::plan::{Lasting, Plan};
-use super::rivals::{DETACHED_PREFIX, is_rival};
+use super::rivals::is_rival;
 use super::truth::Truth;
 use crate::auditor::Sight;
-use crate::cases::Ceiling;
 use crate::events::{Event, Request};
 
 /// Time between two looks at the whole cluster.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
-
-const LASTING_TROUBLE: &str = "a lasting trouble may hold it up";
-
-const REQUESTS: Ceiling = ("requests", 69.0);
-
-/// The percentage of its cases that each rule may leave unjudged, a little above that of a long run. Of those, it may
-/// forgive only what [`EXCUSES`] allows.
-pub const CEILINGS: [Ceiling; 14] = [
-    ("capacity", 48.0),
-    ("changes", 1.0),
-    ("clocks", 61.0),
-    ("data", 14.0),
-    ("doubt", 2.0),
-    ("gates", 4.0),
-    ("newest", 0.0),
-    ("once", 4.0),
-    ("places", 2.0),
-    REQUESTS,
-    ("restores", 10.0),
-    ("spread", 63.0),
-    ("versions", 5.0),
-    ("waits", 12.0),
-];
-
-/// The same for the rules that only rivals put to the test.
-pub const CEILINGS_WITH_RIVALS: [Ceiling; 2] = [("preemption", 5.0), ("room", 56.0)];
-
-/// The same for the rule of fairness between teams.
-pub const CEILINGS_WITH_TEAMS: [Ceiling; 1] = [("shares", 80.0)];
-
-/// The same for the rule of a team's limits.
-pub const CEILINGS_WITH_LIMITS: [Ceiling; 1] = [("limits", 47.0)];
-
-/// The same for the rule of jobs that resume.
-pub const CEILINGS_WITH_RESUMING: [Ceiling; 1] = [("resume", 2.0)];
-
-/// The same for the rule of detached batches.
-pub const CEILINGS_WITH_BATCHES: [Ceiling; 1] = [("batches", 0.0)];
-
-/// The same for the rule of moves.
-pub const CEILINGS_WITH_MOVES: [Ceiling; 1] = [("moves", 2.0)];
-
-/// The same for the rules that judge the copies of a group's volumes.
-pub const CEILINGS_WITH_GROUP_VOLUMES: [Ceiling; 5] = [
-    ("data", 14.0),
-    ("moves", 2.0),
-    ("newest", 0.0),
-    ("once", 4.0),
-    ("places", 2.0),
-];
-
-/// The same for the rules of services with images.
-pub const CEILINGS_WITH_IMAGES: [Ceiling; 2] = [("images", 0.0), ("written", 0.0)];
-
-/// The same for the rule of private networks.
-pub const CEILINGS_WITH_NETWORKS: [Ceiling; 1] = [("names", 5.0)];
-
-/// The same for the rule of applications whose parts start in order.
-pub const CEILINGS_WITH_ORDER: [Ceiling; 1] = [("order", 3.0)];
-
-/// The same for the rule of published ports, with UDP and loopback.
-pub const CEILINGS_WITH_PORTS: [Ceiling; 2] = [REQUESTS, ("loopback", 0.0)];
 
 /// A promise of the scheduler. Each method returns a description of how it is broken.
 trait Rule: Send {
@@ -173,17 +108,7 @@ pub struct Rules {
     pub are_late_faults_due: bool,
     /// The operator's latest look at the status.
     pub report: Option<Report>,
-    all: [Box<dyn Rule>;
-        CEILINGS.len()
-            + CEILINGS_WITH_RIVALS.len()
-            + CEILINGS_WITH_TEAMS.len()
-            + CEILINGS_WITH_LIMITS.len()
-            + CEILINGS_WITH_RESUMING.len()
-            + CEILINGS_WITH_BATCHES.len()
-            + CEILINGS_WITH_MOVES.len()
-            + CEILINGS_WITH_ORDER.len()
-            + CEILINGS_WITH_IMAGES.len()
-            + CEILINGS_WITH_NETWORKS.len()],
+    all: Vec<Box<dyn Rule>>,
     next_look: Duration,
 }
 
@@ -197,7 +122,7 @@ impl Rules {
             is_late_work_due: false,
             are_late_faults_due: false,
             report: None,
-            all: [
+            all: vec![
                 Box::new(restores::Restores::default()),
                 Box::new(capacity::Capacity),
                 Box::new(doubt::Doubt::default()),
@@ -206,7 +131,7 @@ impl Rules {
                 Box::new(once::Once),
                 Box::new(resume::Resume),
                 Box::new(moves::Moves),
-                Box::new(places::Places::default()),
+                Box::new(places::Places),
                 Box::new(spread::Spread::default()),
                 Box::new(changes::Changes),
                 Box::new(versions::Versions::default()),
@@ -216,7 +141,7 @@ impl Rules {
                 Box::new(order::Order::default()),
                 Box::new(waits::Waits),
                 Box::new(clocks::Clocks::default()),
-                Box::new(requests::Requests::default()),
+                Box::new(requests::Requests),
                 Box::new(names::Names::default()),
                 Box::new(room::Room::default()),
                 Box::new(preemption::Preemption::default()),
@@ -244,7 +169,7 @@ impl Rules {
             return Broken::new();
         }
         self.next_look = at + LOOK_INTERVAL;
-        self.truth.end_excuses();
+        self.truth.forget_losses();
         sight.snapshot.into_iter().for_each(|it| {
             self.truth.see_dropped(it);
             self.truth.see_rivals(it);
@@ -319,10 +244,9 @@ impl Rules {
             }
             facts.push(Fact::NeverStarts(task.launch.task.clone()));
         } else if let Some(StatusUpdateMessage { update, .. }) = message.downcast_ref()
-            && update.status.task_id.value.starts_with(DETACHED_PREFIX)
             && update.status.state() == TaskState::TaskFinished
         {
-            facts.push(Fact::CommandFinished((&update.status.task_id).into()));
+            facts.push(Fact::SuccessReported((&update.status.task_id).into()));
         } else if let Some(Apply { operation, .. }) = message.downcast_ref() {
             facts.extend(match operation {
                 Operation::MarkUnreachable { agent, .. } | Operation::RemoveAgent { agent } => {

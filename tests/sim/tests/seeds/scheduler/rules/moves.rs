@@ -2,6 +2,7 @@
 //! began. Once the move is confirmed, no task gets the original, and the copy is not deleted.
 
 use super::Rule;
+use crate::cases::Limit;
 use crate::events::Event;
 use crate::scheduler::facts::Fact;
 use crate::scheduler::plan::BACKUP;
@@ -25,12 +26,10 @@ impl Rule for Moves {
             Event::Fact(Fact::Copying(from, _)) => {
                 let mut tasks = truth.tasks.values();
                 let user = tasks.find(|it| it.runs() && it.launch.mounts(from));
-                let excuses = [(
-                    user.is_some_and(|it| truth.is_former(&it.launch.agent_id)),
-                    "the agent, which would refuse the export, has lost its ID",
-                )];
+                let is_gone = user.is_some_and(|task| truth.gone.contains(&task.launch.agent_id));
+                let limits = [(is_gone, Limit::GivenUp)];
                 let user = truth
-                    .violates("moves", user.is_some(), &excuses)
+                    .violates("moves", user.is_some(), &limits)
                     .then_some(user)??;
                 Some(format!("{} runs, and is called stopped", user.launch.task))
             }

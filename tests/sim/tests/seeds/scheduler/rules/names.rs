@@ -7,18 +7,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
-use std::time::Duration;
 
 use group_network::{GroupName, List};
 use model::ids::TaskId;
 
-use super::requests::is_due;
-use super::{Expectation, LASTING_TROUBLE, Report, Rule};
+use super::requests::{is_due, limits_of_stop, staying};
+use super::{Expectation, Report, Rule};
+use crate::cases::Limit;
 use crate::events::Event;
 use crate::scheduler::facts::Fact;
 use crate::scheduler::truth::{Task, Truth};
-
-const NEVER_JOINED: &str = "a real agent would not have started the task";
 
 #[derive(Default)]
 pub struct Names {
@@ -29,8 +27,6 @@ pub struct Names {
     tasks: BTreeMap<TaskId, Ipv4Addr>,
     /// Each agent with the tasks that its lists have ever had.
     listed: BTreeSet<(usize, String)>,
-    /// The first connection that has failed beside each task. The scheduler may have been about to kill that task.
-    failed: BTreeMap<TaskId, (Duration, String)>,
 }
 
 fn is_member(task: &Task, truth: &Truth) -> bool {
@@ -69,12 +65,13 @@ impl Names {
         })
     }
 
-    /// Judges a connection of a client. Returns whether it reaches none of the `receivers`, without an excuse.
+    /// Judges a connection of a client. Returns whether it reaches none of the `receivers`, although it is within
+    /// the promise's limits. `limits` are the caller's.
     fn fails<'a>(
         &self,
         client: &Task,
         receivers: impl Iterator<Item = &'a Task>,
-        excuse: (bool, &'static str),
+        limits: [(bool, Limit); 2],
         truth: &Truth,
     ) -> bool {
         let (mut is_answered, mut is_just_lost) = (false, false);
@@ -86,12 +83,11 @@ impl Names {
             truth.count_judged("names");
             return false;
         }
-        let excuses = [
-            excuse,
-            (client.lost.is_some(), "the client was out of reach"),
-            (is_just_lost, "the loss of a listed task may be unknown"),
+        let own = [
+            (client.lost.is_some(), Limit::Unreachable),
+            (is_just_lost, Limit::Delay),
         ];
-        truth.violates("names", true, &excuses)
+        truth.violates("names", true, &[limits, own].concat())
     }
 
     fn check_list(
@@ -116,9 +112,7 @@ impl Names {
         let has_unlisted = (truth.tasks.values())
             .filter(|it| truth.plan.group(it.workload()) == group)
             .any(|it| it.launch.agent == agent && self.never_joined(it, truth));
-        if !members.any(|it| is_here(it.as_str()))
-            && truth.violates("names", true, &[(has_unlisted, NEVER_JOINED)])
-        {
+        if !has_unlisted && !members.any(|it| is_here(it.as_str())) {
             return Some(format!(
                 "agent {agent} has no member of w{workload}, and has got its list"
             ));
@@ -144,8 +138,8 @@ impl Names {
                     return Some(format!("{id} has moved from {first} to {address}"));
                 }
             } else if task.serves() && before.is_some_and(|it| address_in(it, task).is_some()) {
-                let excuses = [(task.lost.is_some(), "the task was out of reach")];
-                if truth.violates("names", true, &excuses) {
+                let limits = [(task.lost.is_some(), Limit::Unreachable)];
+                if truth.violates("names", true, &limits) {
                     return Some(format!(
                         "{id} serves, and agent {agent} has lost its address"
                     ));
@@ -178,19 +172,12 @@ impl Names {
 
     fn check_stop(&self, victim: &Task, truth: &Truth) -> Option<String> {
         let workload = victim.workload();
-        // Other services have no instance for a while in any case.
-        (truth.service(workload)?.can_move() && truth.count(workload)? > 0).then_some(())?;
-        let excuse = if truth.least_count(workload) > Some(0) {
-            let text = "the stopped task may not have looked available";
-            (!truth.is_established(victim), text)
-        } else {
-            (true, "the stop may follow an earlier request")
-        };
+        let limits = limits_of_stop(victim, truth)?;
         let others =
             || (truth.tasks_of(workload)).filter(|it| it.launch.task != victim.launch.task);
         let mut clients = clients_of(workload, truth).filter(|it| it.runs());
         let client = clients
-            .find(|it| self.leads_to(it, victim) && self.fails(it, others(), excuse, truth))?;
+            .find(|it| self.leads_to(it, victim) && self.fails(it, others(), limits, truth))?;
         let (task, agent) = (&victim.launch.task, client.launch.agent);
         Some(format!(
             "{task} was stopped, and was the last one that agent {agent} knew"
@@ -215,40 +202,30 @@ impl Rule for Names {
 
     fn look(&mut self, truth: &Truth) -> Option<String> {
         let horizon = truth.horizon();
-        let members = truth.tasks.values().filter(|it| is_member(it, truth));
-        for task in members.filter(|it| it.serves()) {
-            let all = || truth.tasks_of(task.workload());
-            for client in clients_of(task.workload(), truth).filter(|it| it.runs()) {
+        let has_joined = |task: &&Task| !self.never_joined(task, truth);
+        for task in staying(truth)
+            .filter(|task| is_member(task, truth))
+            .filter(has_joined)
+        {
+            let clients = clients_of(task.workload(), truth).filter(|client| client.runs());
+            for client in clients.filter(has_joined) {
                 let is_known = task.serves_from < Some(horizon) && client.started < Some(horizon);
-                let excuse = if self.never_joined(task, truth) || self.never_joined(client, truth) {
-                    (true, NEVER_JOINED)
-                } else if is_due(task, truth) {
-                    (!is_known, "the task or the client may be too new")
-                } else {
-                    (true, "the task was out of reach")
-                };
-                if self.fails(client, all(), excuse, truth) {
-                    let (now, id, agent) = (truth.now, &task.launch.task, client.launch.agent);
-                    let text =
-                        format!("at {now:?}, {id} served, but not its name on agent {agent}");
-                    self.failed.entry(id.clone()).or_insert((now, text));
+                let limits = [
+                    (!is_due(task, truth), Limit::Unreachable),
+                    (!is_known, Limit::Delay),
+                ];
+                if self.fails(client, truth.tasks_of(task.workload()), limits, truth) {
+                    let (id, agent) = (&task.launch.task, client.launch.agent);
+                    return Some(format!("{id} serves, but not its name on agent {agent}"));
                 }
             }
         }
-        self.failed.retain(|id, _| {
-            is_due(&truth.tasks[id], truth)
-                || truth.violates("names", true, &[(true, "the task was about to end")])
-        });
-        let certain = self.failed.values().find(|(at, _)| *at < horizon);
-        certain.map(|(_, text)| text.clone())
+        None
     }
 
     fn unmet(&self, expectation: &Expectation, report: &Report, truth: &Truth) -> Option<String> {
-        // The simulation must not end before a failed connection is either certain or excused.
-        if let Some((_, text)) = self.failed.values().next()
-            && expectation.despite.is_none()
-        {
-            return Some(text.clone());
+        if expectation.despite.is_some() {
+            return None;
         }
         let members = truth.tasks.values().filter(|it| is_member(it, truth));
         members.filter(|it| it.serves()).find_map(|task| {
@@ -259,14 +236,10 @@ impl Rule for Names {
             let mut clients = clients_of(task.workload(), truth).filter(|it| it.serves());
             let has_unlisted = clients_of(task.workload(), truth)
                 .any(|it| it.runs() && self.never_joined(it, truth));
-            let excuses = [
-                (expectation.despite.is_some(), LASTING_TROUBLE),
-                (has_unlisted, NEVER_JOINED),
-            ];
             let is_sound =
                 status["network_fault"].is_null() && clients.all(|it| self.leads_to(it, task));
             truth
-                .violates("names", !is_sound, &excuses)
+                .violates("names", !is_sound && !has_unlisted, &[])
                 .then(|| format!("not all members reach {id}. The status is {status}"))
         })
     }

@@ -2,7 +2,9 @@
 //! no more often than its job's retries allow. A database never runs twice on a volume of its group.
 
 use super::Rule;
+use crate::cases::Limit;
 use crate::events::Event;
+use crate::scheduler::facts::Run;
 use crate::scheduler::plan::DATABASE;
 use crate::scheduler::truth::{Task, Truth};
 use crate::scheduler::workloads::{Layout, Workload};
@@ -36,12 +38,9 @@ impl Rule for Once {
                 let other = running
                     .iter()
                     .find(|it| !is_vouched_for(it) && !is_vouched_for(task));
-                let excuses = [(
-                    !running.is_empty() && other.is_none(),
-                    "the operator has marked a singleton's agent as gone",
-                )];
+                let limits = [(!running.is_empty() && other.is_none(), Limit::GivenUp)];
                 let other = truth
-                    .violates("once", !running.is_empty(), &excuses)
+                    .violates("once", !running.is_empty(), &limits)
                     .then_some(other)??;
                 Some(format!("{id} has started while {} runs", other.launch.task))
             }
@@ -61,34 +60,25 @@ impl Rule for Once {
             Workload::Job(job) if job.resumes => None,
             Workload::Job(job) => {
                 let run = task.launch.run?;
+                let runs: Vec<_> = others.filter_map(|other| other.launch.run).collect();
+                let is_scheduled = |run: Run| !truth.is_triggered(workload, run);
+                let has_number = |other: &&Run| other.number == run.number;
+                // A restored state may give the same time of the schedule another number.
+                let has_time = |other: &&Run| {
+                    other.due == run.due && is_scheduled(**other) && is_scheduled(run)
+                };
+                let starts = 1 + runs
+                    .iter()
+                    .filter(|other| has_number(other) || has_time(other))
+                    .count();
+                let allowed = 1 + job.retries as usize;
+                let is_excess = starts > allowed;
                 // After a step of the clock, a time of the schedule can come again.
-                let are_times_unique = !truth.has_clock_stepped && !truth.was_triggered(workload);
-                let has_number =
-                    |it: &Task| it.launch.run.is_some_and(|it| it.number == run.number);
-                let has_time = |it: &Task| it.launch.run.is_some_and(|it| it.due == run.due);
-                let mut earlier: Vec<_> =
-                    others.filter(|it| has_number(it) || has_time(it)).collect();
-                let (starts, retries) = (earlier.len() + 1, job.retries as usize);
-                let is_excess = earlier.len() > retries;
-                earlier.retain(|it| has_number(it) || are_times_unique);
-                let may_differ = is_excess && earlier.len() <= retries;
-                // Both the lost and the restored state know the starts from before the export.
-                earlier.retain(|it| {
-                    if truth.is_forgotten(task) {
-                        truth.is_forgotten(it) || Some(it.sent) < truth.restored
-                    } else {
-                        !truth.is_forgotten(it)
-                    }
-                });
-                let excuses = [
-                    (may_differ, "two runs may have the same due time"),
-                    (
-                        is_excess && earlier.len() <= retries,
-                        "a restore has lost the earlier start",
-                    ),
-                ];
+                let is_time_repeated =
+                    truth.has_clock_stepped && runs.iter().filter(has_number).count() < allowed;
+                let limits = [(is_excess && is_time_repeated, Limit::ClockStep)];
                 truth
-                    .violates("once", is_excess, &excuses)
+                    .violates("once", is_excess, &limits)
                     .then(|| format!("{id} is start {starts} of {run:?}"))
             }
         }

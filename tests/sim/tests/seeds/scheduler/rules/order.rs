@@ -5,7 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use scheduler_core::plan::StopReason;
+
 use super::Rule;
+use crate::cases::Limit;
 use crate::events::Event;
 use crate::scheduler::facts::{Change, Fact};
 use crate::scheduler::plan::Part;
@@ -52,24 +55,15 @@ fn check_runs(task: &Task, job: Part, truth: &Truth) -> Option<String> {
     .collect();
     let web = truth.plan.number_of(Part::Web);
     // A request that is repeated tries again what has failed, and brings back what a rollback has replaced.
-    let may_repeat = truth.has_had_own_trouble(web)
-        || truth.has_had_common_trouble()
+    let may_repeat = truth.has_had_own_trouble(web, Duration::ZERO)
+        || truth.has_lacked_room(Duration::ZERO)
+        || !truth.is_calm_since(Duration::ZERO)
         || truth.wishes[web]
             .iter()
             .any(|it| it.change == Change::Rollback);
-    let is_excess = runs.len() > new;
-    let excuses = [
-        (
-            is_excess && may_repeat && runs.len() <= all,
-            "a repeated request may have tried again",
-        ),
-        (
-            is_excess && truth.restored.is_some(),
-            "a restore has lost the earlier run",
-        ),
-    ];
+    let allowed = if may_repeat { all } else { new };
     truth
-        .violates("order", is_excess, &excuses)
+        .violates("order", runs.len() > allowed, &[])
         .then(|| format!("{job:?} has {runs:?} after {new} new and {all} requests"))
 }
 
@@ -94,48 +88,45 @@ fn check_finished(task: &Task, truth: &Truth) -> Option<String> {
         .filter(|it| it.launch.program == program);
     let finished: Vec<_> = own.filter(|it| it.has_succeeded).collect();
     let count = truth.count(workload)?;
-    // The scheduler replaces an instance if it is in doubt about its end.
-    let is_certain = |it: &&&Task| {
-        it.killed.is_none()
-            && !it.is_cut_short
-            && !truth.unreachable.contains(&it.launch.agent_id)
-            && !truth.is_former(&it.launch.agent_id)
-            && truth.agents[it.launch.agent].drained.is_none()
+    // A program that returns after another one starts anew, and so does a task that was stopped before it finished.
+    let counts = |task: &&Task| {
+        truth
+            .replaced
+            .get(&program)
+            .is_none_or(|at| *at < task.sent)
+            && task.killed.is_none()
+            && truth.stop_reason(task).is_none()
+            && truth.agents[task.launch.agent].drained.is_none()
+    };
+    let finished: Vec<_> = finished.into_iter().filter(counts).collect();
+    let is_lost = |task: &Task| {
+        truth.unreachable.contains(&task.launch.agent_id) || truth.is_former(&task.launch.agent_id)
+    };
+    let is_unconfirmed = |task: &Task| {
+        truth.is_success_unconfirmed(&task.launch.task, &task.launch.agent_id, task.sent)
     };
     let is_excess = finished.len() >= count;
-    let first = finished.iter().map(|it| it.sent).min();
-    let excuses = [
+    let reachable = finished.iter().filter(|task| !is_lost(task));
+    let limits = [
         (
-            is_excess && finished.iter().filter(is_certain).count() < count,
-            "the finished task was out of reach, or about to be replaced",
+            is_excess && reachable.clone().count() < count,
+            Limit::Unreachable,
         ),
         (
-            is_excess && truth.replaced.contains_key(&program),
-            "the program has returned after another one",
-        ),
-        (
-            is_excess && first.is_some_and(|it| !truth.is_calm_since(it)),
-            "a disturbance may have lost the executor's word",
+            is_excess && reachable.filter(|task| !is_unconfirmed(task)).count() < count,
+            Limit::Unconfirmed,
         ),
     ];
     truth
-        .violates("order", is_excess, &excuses)
+        .violates("order", is_excess, &limits)
         .then(|| format!("{} replaces a finished instance", task.launch.task))
 }
 
 /// Returns why a sick task of the database must keep running.
 fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
-    let (workload, program) = (victim.workload(), victim.launch.program);
-    // Only a new version may stop it, or the revert of its own.
-    let is_latest = truth.wishes[workload].last()?.program() == Some(program)
-        && !truth.replaced.contains_key(&program);
-    let mut others = truth
-        .tasks_of(workload)
-        .filter(|it| it.launch.task != victim.launch.task);
-    let has_rival =
-        others.any(|it| it.launch.program == program && it.ended.is_none_or(|it| it > victim.sent));
-    let excuses = [(has_rival, "another instance may have taken its place")];
-    (victim.is_sick && is_latest && truth.violates("order", true, &excuses))
+    let is_for_health = matches!(truth.stop_reason(victim)?, StopReason::Unhealthy(_));
+    truth
+        .violates("order", is_for_health, &[])
         .then(|| format!("{} was stopped for its health check", victim.launch.task))
 }
 
@@ -160,12 +151,9 @@ impl Order {
             .chain(&[Part::Database])
             .flat_map(|it| wishes(*it, truth));
         let is_superseded = all.any(|it| it.asked > asked && it.program().is_some());
-        let excuses = [(
-            !has_arrived && is_superseded,
-            "a later request may have ended the wait",
-        )];
+        let limits = [(!has_arrived && is_superseded, Limit::LaterRequest)];
         truth
-            .violates("order", !has_arrived, &excuses)
+            .violates("order", !has_arrived, &limits)
             .then(|| format!("{} has started before '{awaited}'", task.launch.task))
     }
 }

@@ -10,17 +10,14 @@ use model::ids::TaskId;
 
 use super::data::may_be_deleted;
 use super::{Expectation, Report, Rule};
+use crate::cases::Limit;
 use crate::events::Event;
 use crate::scheduler::facts::Fact;
 use crate::scheduler::plan::{BACKUP, Lasting};
 use crate::scheduler::truth::{Task, Truth};
 use crate::scheduler::workloads::{Flaw, Layout};
 
-#[derive(Default)]
-pub struct Places {
-    /// Time of the export. A restore brings its counts back.
-    exported: Duration,
-}
+pub struct Places;
 
 /// Iterates over the IDs of a workload's volumes whose data should be used.
 fn kept_volumes(workload: usize, truth: &Truth) -> impl Iterator<Item = &String> {
@@ -45,9 +42,6 @@ fn is_new(id: &str, truth: &Truth) -> bool {
 
 /// Returns another copy of a group's volume that the scheduler knows to be in use.
 fn other_copy_in_use<'a>(name: &str, id: &str, truth: &'a Truth) -> Option<&'a String> {
-    let is_known = |it: &Task| {
-        it.lost.is_none() && !truth.is_former(&it.launch.agent_id) && !truth.is_forgotten(it)
-    };
     let is_other = |it: &&String| {
         it.starts_with(name) && *it != id && !may_be_deleted(it, &truth.volumes[*it], truth)
     };
@@ -57,11 +51,9 @@ fn other_copy_in_use<'a>(name: &str, id: &str, truth: &'a Truth) -> Option<&'a S
         .filter(|it| it.runs())
         .find_map(|task| {
             let copy = task.launch.shared.iter().find(is_other)?;
-            let excuses = [(
-                !is_known(task),
-                "the consumer on another copy was out of reach, or unknown",
-            )];
-            truth.violates("places", true, &excuses).then_some(copy)
+            let is_lost = task.lost.is_some() || truth.is_former(&task.launch.agent_id);
+            let limits = [(is_lost, Limit::Unreachable)];
+            truth.violates("places", true, &limits).then_some(copy)
         })
 }
 
@@ -81,10 +73,26 @@ fn check_shared(task: &TaskId, id: &str, truth: &Truth) -> Option<String> {
 
 /// Returns the number of a service's instances that should have a place.
 fn kept_places(workload: usize, truth: &Truth) -> usize {
+    // A removal ends the reservations, also if it leaves the volumes.
+    let is_reserved = |since: Duration| !truth.was_removed_since(workload, since);
     if !truth.plan.is_consumer(workload) {
-        return kept_volumes(workload, truth).count();
+        let volumes = kept_volumes(workload, truth);
+        return count_owners(
+            volumes.filter(|id| is_reserved(truth.volumes[*id].last_sent)),
+            truth,
+        );
     }
-    count_instances(truth.tasks_of(workload).filter(|it| it.started.is_some()))
+    count_instances(
+        truth
+            .tasks_of(workload)
+            .filter(|it| it.started.is_some() && is_reserved(it.sent)),
+    )
+}
+
+/// Counts the instances that have these volumes. One that was moved can have several copies.
+fn count_owners<'a>(volumes: impl Iterator<Item = &'a String>, truth: &Truth) -> usize {
+    let owners: BTreeSet<_> = volumes.map(|id| &truth.volumes[id].name).collect();
+    owners.len()
 }
 
 fn count_instances<'a>(tasks: impl Iterator<Item = &'a Task>) -> usize {
@@ -99,9 +107,6 @@ impl Rule for Places {
     }
 
     fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
-        if let Event::Fact(Fact::Exported) = event {
-            self.exported = truth.now;
-        }
         let Event::Fact(Fact::Sent(launch)) = event else {
             return None;
         };
@@ -119,22 +124,13 @@ impl Rule for Places {
                 .iter()
                 .find_map(|it| check_shared(task, it, truth));
         };
-        let wishes = truth.wishes_since(workload, truth.horizon());
-        let is_lost = wishes
-            .first()
-            .is_some_and(|it| Some(it.asked) < truth.restored);
-        let wishes = if is_lost {
-            truth.wishes_since(workload, self.exported.min(truth.horizon()))
-        } else {
-            wishes
-        };
-        let count = wishes.iter().filter_map(|it| it.count).max()? as usize;
-        let (is_new, kept) = (is_new(id, truth), kept_volumes(workload, truth).count());
-        let is_needless = |count: usize| is_new && count > 0 && kept >= count;
-        let is_late = !is_needless(count) && truth.count(workload).is_some_and(is_needless);
-        let excuses = [(is_late, "the launch may follow an earlier count")];
+        let wishes = truth.wishes_at(workload, truth.assigned_at(task));
+        let count = wishes.filter_map(|wish| wish.count).max()? as usize;
+        let is_needless = is_new(id, truth)
+            && count > 0
+            && count_owners(kept_volumes(workload, truth), truth) >= count;
         truth
-            .violates("places", is_needless(count), &excuses)
+            .violates("places", is_needless, &[])
             .then(|| format!("{task} gets the empty {id}, despite {:?}", truth.volumes))
     }
 
@@ -151,16 +147,10 @@ impl Rule for Places {
 /// Checks that a service's instances run in a full cluster.
 fn check_return(workload: usize, since: Duration, truth: &Truth) -> Option<String> {
     let count = truth.count(workload)?;
-    let excuses = [
-        (
-            truth.was_removed_since(workload, Duration::ZERO),
-            "a removal has ended the reservations",
-        ),
-        (
-            truth.plan.is_consumer(workload) && truth.volumes.values().any(|it| it.is_given_up),
-            "the consumers have left their places with a volume that was given up",
-        ),
-    ];
+    // The consumers leave their places with a volume that is given up.
+    let is_given_up =
+        truth.plan.is_consumer(workload) && truth.volumes.values().any(|it| it.is_given_up);
+    let limits = [(is_given_up, Limit::GivenUp)];
     // A program that hangs or crashes never serves, and the job before its repair may find no room.
     let has_run = |it: &Task| it.runs() || it.started > Some(since);
     let is_back = |it: &&Task| it.serves() || (it.launch.program.flaw != Flaw::None && has_run(it));
@@ -169,7 +159,7 @@ fn check_return(workload: usize, since: Duration, truth: &Truth) -> Option<Strin
         .violates(
             "places",
             back < count.min(kept_places(workload, truth)),
-            &excuses,
+            &limits,
         )
         .then(|| truth.describe(workload))
 }

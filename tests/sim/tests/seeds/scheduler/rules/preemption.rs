@@ -8,6 +8,7 @@ use messages::v1::TaskState;
 use model::{AgentId, TaskId};
 
 use super::{Expectation, Report, Rule};
+use crate::cases::Limit;
 use crate::events::Event;
 use crate::scheduler::facts::Fact;
 use crate::scheduler::rivals::{Manner, is_rival, number_of};
@@ -39,12 +40,10 @@ pub(super) fn command_of(task: &TaskId) -> String {
 impl Preemption {
     fn check_kill(&mut self, task: &TaskId, truth: &Truth) -> Option<String> {
         let (agent, is_preemptible) = self.tasks.remove(task)?;
-        let excuses = [(
-            truth.unreachable.contains(&agent),
-            "a batch may kill a task that it has given up",
-        )];
+        // A batch kills a task that it has given up.
+        let limits = [(truth.unreachable.contains(&agent), Limit::Unreachable)];
         let is_protected = !is_preemptible || !truth.plan.cluster.master.preemption;
-        let is_violation = truth.violates("preemption", is_protected, &excuses);
+        let is_violation = truth.violates("preemption", is_protected, &limits);
         if !truth.unreachable.contains(&agent) {
             self.preempted.insert(command_of(task));
             self.unused.insert(task.clone(), truth.now);
@@ -80,23 +79,19 @@ impl Rule for Preemption {
                 state: TaskState::TaskFinished,
                 ..
             } if is_rival(task.as_str()) && !self.finished.insert(command_of(task)) => {
-                let excuses = [(
-                    !truth.is_calm_since(Duration::ZERO),
-                    "a result may be lost with its agent",
-                )];
+                let limits = [(!truth.is_calm_since(Duration::ZERO), Limit::Unconfirmed)];
                 return truth
-                    .violates("preemption", true, &excuses)
+                    .violates("preemption", true, &limits)
                     .then(|| format!("{task} is the second to finish its command"));
             }
             Event::Fact(Fact::BatchEnded(failed)) => {
                 self.ended_batches += 1;
                 let is_own_fault = failed.iter().all(|it| !self.preempted.contains(it));
-                let excuses = [(
-                    !failed.is_empty() && is_own_fault && !truth.is_calm_since(Duration::ZERO),
-                    "a fault has ended a command that was not preempted",
-                )];
+                let is_outage =
+                    !failed.is_empty() && is_own_fault && !truth.is_calm_since(Duration::ZERO);
+                let limits = [(is_outage, Limit::Outage)];
                 return truth
-                    .violates("preemption", !failed.is_empty(), &excuses)
+                    .violates("preemption", !failed.is_empty(), &limits)
                     .then(|| format!("{failed:?} have failed"));
             }
             _ => {}
@@ -114,18 +109,18 @@ impl Rule for Preemption {
         let since = at.saturating_sub(LAG);
         let requests = truth.wishes.iter().flatten().map(|it| it.asked);
         let drains = truth.agents.iter().filter_map(|it| it.drained);
-        let excuses = [
-            (!truth.is_calm_since(since), "the daemons were disturbed"),
+        let limits = [
+            (!truth.is_calm_since(since), Limit::Outage),
             (
                 requests
                     .chain(truth.replaced.values().copied())
                     .chain(drains)
                     .any(|it| it + truth.plan.cluster.latency * 10 >= at),
-                "a later change may have cancelled the launch",
+                Limit::LaterRequest,
             ),
         ];
         truth
-            .violates("preemption", true, &excuses)
+            .violates("preemption", true, &limits)
             .then(|| format!("{task} was killed at {at:?}, and nothing was launched"))
     }
 

@@ -3,23 +3,18 @@
 //! The scheduler never stops the last instance that a proxy knows, and a port without a proxy shows in the status.
 //! A loopback port counts only on the agent of each instance, and must lead nowhere else. No other port leads to that instance.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::collections::BTreeSet;
 
-use model::ids::TaskId;
 use scheduler_core::proxy::PublishedPort;
 
 use super::{Expectation, Report, Rule};
+use crate::cases::Limit;
 use crate::events::Event;
 use crate::scheduler::facts::{Fact, bridge_number};
 use crate::scheduler::truth::{Proxy, Task, Truth};
 use crate::scheduler::workloads::Layout;
 
-#[derive(Default)]
-pub struct Requests {
-    /// The first request that has failed beside each task. The scheduler may have been about to kill that task.
-    failed: BTreeMap<TaskId, (Duration, String)>,
-}
+pub struct Requests;
 
 fn published(task: &Task, truth: &Truth) -> Option<PublishedPort> {
     (truth.service(task.workload())?).published(task.launch.program)
@@ -61,12 +56,12 @@ fn leads_to(proxy: &Proxy, number: PublishedPort, task: &Task) -> bool {
     list.any(|it| Some(*it) == address)
 }
 
-/// Judges a request through a proxy. Returns whether it reaches none of the `receivers`, without
-/// an excuse.
+/// Judges a request through a proxy. Returns whether it reaches none of the `receivers`, although it
+/// is within the promise's limits. `limits` are the caller's.
 fn fails<'a>(
     (number, proxy): (PublishedPort, &Proxy),
     receivers: impl Iterator<Item = &'a Task>,
-    excuse: (bool, &'static str),
+    limits: [(bool, Limit); 2],
     truth: &Truth,
 ) -> bool {
     let (mut is_answered, mut is_just_lost) = (false, false);
@@ -74,15 +69,32 @@ fn fails<'a>(
         is_answered |= task.answers();
         is_just_lost |= task.lost.is_some_and(|it| it >= truth.horizon());
     }
-    let excuses = [
-        excuse,
-        (proxy.lost.is_some(), "the proxy was out of reach"),
-        (
-            !is_answered && is_just_lost,
-            "the loss of a listed task may be unknown",
-        ),
+    let own = [
+        (proxy.lost.is_some(), Limit::Unreachable),
+        (!is_answered && is_just_lost, Limit::Delay),
     ];
-    truth.violates("requests", !is_answered, &excuses)
+    truth.violates("requests", !is_answered, &[limits, own].concat())
+}
+
+/// Returns the limits of the promise that a stop leaves an instance in each list.
+pub(super) fn limits_of_stop(victim: &Task, truth: &Truth) -> Option<[(bool, Limit); 2]> {
+    let workload = victim.workload();
+    let is_wanted = truth.count(workload)? > 0 && truth.count_at_stop(victim)? > 0;
+    // Other services have no instance for a while in any case.
+    (truth.service(workload)?.can_move() && is_wanted && victim.answers()).then(|| {
+        [
+            (victim.lost.is_some(), Limit::Unreachable),
+            (!truth.is_established(victim), Limit::Delay),
+        ]
+    })
+}
+
+/// Iterates over the tasks that serve, and that the scheduler has not begun to stop.
+pub(super) fn staying(truth: &Truth) -> impl Iterator<Item = &Task> {
+    truth
+        .tasks
+        .values()
+        .filter(|task| task.serves() && truth.stop_reason(task).is_none())
 }
 
 /// Returns whether the scheduler must count on a task. It never gives up one that needs proof of its end.
@@ -96,16 +108,7 @@ pub(super) fn is_due(task: &Task, truth: &Truth) -> bool {
 
 fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
     let (workload, number) = (victim.workload(), published(victim, truth)?);
-    // Other services have no instance for a while in any case.
-    (truth.service(workload)?.can_move() && truth.count(workload)? > 0).then_some(())?;
-    let excuse = if truth.least_count(workload) > Some(0) {
-        (
-            !truth.is_established(victim),
-            "the stopped task may not have looked available",
-        )
-    } else {
-        (true, "the stop may follow an earlier request")
-    };
+    let limits = limits_of_stop(victim, truth)?;
     let others = || (truth.tasks_of(workload)).filter(|it| it.launch.task != victim.launch.task);
     // A loopback port moves with its last instance on an agent.
     let stays = |it: &Task| it.launch.agent == victim.launch.agent && it.answers();
@@ -113,7 +116,7 @@ fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
         .then_some(())?;
     let mut proxies = truth.proxies.values();
     let proxy = proxies.find(|proxy| {
-        leads_to(proxy, number, victim) && fails((number, proxy), others(), excuse, truth)
+        leads_to(proxy, number, victim) && fails((number, proxy), others(), limits, truth)
     })?;
     let task = &victim.launch.task;
     Some(format!(
@@ -166,44 +169,28 @@ impl Rule for Requests {
 
     fn look(&mut self, truth: &Truth) -> Option<String> {
         let horizon = truth.horizon();
-        for task in truth.tasks.values().filter(|it| it.serves()) {
+        for task in staying(truth) {
             for (number, proxy) in requests_for(task, truth) {
                 let is_known = task.serves_from < Some(horizon) && proxy.started < horizon;
-                let excuse = if is_due(task, truth) {
-                    (!is_known, "the task or the proxy may be too new")
-                } else {
-                    (true, "the task was out of reach")
-                };
+                let limits = [
+                    (!is_due(task, truth), Limit::Unreachable),
+                    (!is_known, Limit::Delay),
+                ];
                 if fails(
                     (number, proxy),
                     truth.tasks_of(task.workload()),
-                    excuse,
+                    limits,
                     truth,
                 ) {
-                    let (now, id) = (truth.now, &task.launch.task);
-                    let text =
-                        || format!("at {now:?}, {id} served, but not port {number} of {proxy:?}");
-                    self.failed
-                        .entry(id.clone())
-                        .or_insert_with(|| (now, text()));
+                    let id = &task.launch.task;
+                    return Some(format!("{id} serves, but not port {number} of {proxy:?}"));
                 }
             }
         }
-        self.failed.retain(|id, _| {
-            is_due(&truth.tasks[id], truth)
-                || truth.violates("requests", true, &[(true, "the task was about to end")])
-        });
-        let certain = self.failed.values().find(|(at, _)| *at < horizon);
-        certain.map(|(_, text)| text.clone())
+        None
     }
 
     fn unmet(&self, expectation: &Expectation, report: &Report, truth: &Truth) -> Option<String> {
-        // The simulation must not end before a failed request is either certain or excused.
-        if let Some((_, text)) = self.failed.values().next()
-            && expectation.despite.is_none()
-        {
-            return Some(text.clone());
-        }
         let serving = truth.tasks.values().filter(|it| it.serves());
         let mut serving = serving.filter_map(|it| Some((it, published(it, truth)?)));
         serving.find_map(|(task, number)| {

@@ -4,11 +4,10 @@
 use std::collections::BTreeMap;
 
 use super::Rule;
+use crate::cases::Limit;
 use crate::events::Event;
 use crate::scheduler::facts::{Fact, Launch};
 use crate::scheduler::truth::{Task, Truth, Wish};
-
-const OUT_OF_REACH: &str = "the unknown task was sick or out of reach";
 
 #[derive(Default)]
 pub struct Restores {
@@ -31,7 +30,12 @@ fn is_replaced(task: &Task, truth: &Truth) -> bool {
 
 impl Restores {
     fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
-        if !truth.is_forgotten(victim) || victim.ending.is_some() {
+        // A rollout may replace the task after its adoption.
+        if !truth.is_forgotten(victim)
+            || victim.ending.is_some()
+            || victim.is_sick
+            || is_replaced(victim, truth)
+        {
             return None;
         }
         let (workload, id) = (victim.workload(), &victim.launch.task);
@@ -39,15 +43,9 @@ impl Restores {
         let is_alike = |it: &&Task| it.launch.program == victim.launch.program && it.serves();
         let is_needed = victim.launch.run.is_some()
             || truth.tasks_of(workload).filter(is_alike).count() < truth.count(workload)?;
-        let excuses = [
-            (victim.lost.is_some(), OUT_OF_REACH),
-            (
-                is_replaced(victim, truth),
-                "a rollout may replace the task after its adoption",
-            ),
-        ];
+        let limits = [(victim.lost.is_some(), Limit::Unreachable)];
         truth
-            .violates("restores", is_needed, &excuses)
+            .violates("restores", is_needed, &limits)
             .then(|| format!("{id} is newer than the restored state, and was stopped"))
     }
 
@@ -55,17 +53,13 @@ impl Restores {
         let (workload, restored) = (launch.program.workload, truth.restored?);
         let canaries = truth.service(workload)?.canary;
         // The operator scales a service up if that is the advice for an adoption.
-        let allowed = self
-            .counts
-            .get(&workload)
-            .map(|it| truth.count(workload).unwrap_or(0).max(*it));
+        let allowed = truth
+            .count(workload)
+            .unwrap_or(0)
+            .max(*self.counts.get(&workload)?);
         let is_meant_to_run =
             |it: &&Task| (it.runs() || it.sent > restored) && it.killed.or(it.ending).is_none();
         let tasks: Vec<_> = truth.tasks_of(workload).filter(is_meant_to_run).collect();
-        let is_excess = Some(tasks.len()) > allowed;
-        let fits_without = |is_left_out: &dyn Fn(&Task) -> bool| {
-            is_excess && Some(tasks.iter().filter(|it| !is_left_out(it)).count()) <= allowed
-        };
         let is_missing = |it: &Task| {
             it.lost.is_some()
                 || truth.is_hidden(it)
@@ -92,26 +86,16 @@ impl Restores {
             .filter(|it| is_again(it) && !is_missing(it))
             .count()
             <= canaries;
-        let excuses = [
-            (
-                allowed.is_none(),
-                "the service was incomplete at the export",
-            ),
-            (
-                fits_without(&is_missing),
-                "a launch may replace a task that is out of reach",
-            ),
-            (
-                fits_without(&|it| is_missing(it) || is_other_version(it)),
-                "a launch may belong to a rollout",
-            ),
-            (
-                may_be_canaries
-                    && fits_without(&|it| is_missing(it) || is_other_version(it) || is_again(it)),
-                "unknown tasks may have been adopted as canaries",
-            ),
-        ];
-        truth.violates("restores", is_excess, &excuses).then(|| {
+        let is_beside_rollout =
+            |task: &&&Task| is_other_version(task) || (may_be_canaries && is_again(task));
+        let alike: Vec<_> = tasks
+            .iter()
+            .filter(|task| !is_beside_rollout(task))
+            .collect();
+        let is_excess = alike.len() > allowed;
+        let reachable = alike.iter().filter(|task| !is_missing(task)).count();
+        let limits = [(is_excess && reachable <= allowed, Limit::Unreachable)];
+        truth.violates("restores", is_excess, &limits).then(|| {
             format!(
                 "{} is one too many: {}",
                 launch.task,
@@ -143,7 +127,11 @@ impl Rule for Restores {
                     .values()
                     .filter(|it| it.runs() && truth.is_forgotten(it))
                 {
-                    truth.violates("restores", false, &[(task.lost.is_some(), OUT_OF_REACH)]);
+                    truth.violates(
+                        "restores",
+                        false,
+                        &[(task.lost.is_some(), Limit::Unreachable)],
+                    );
                 }
                 None
             }

@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use super::{Expectation, Report, Rule};
+use crate::cases::Limit;
 use crate::events::Event;
 use crate::scheduler::truth::{Task, Truth};
 
@@ -33,13 +34,12 @@ impl Rule for Resume {
         let success = others()
             .filter(|it| it.has_succeeded && it.launch.run == task.launch.run)
             .max_by_key(|it| it.sent);
-        let is_unreported = |it: &Task| it.is_cut_short || !truth.is_calm_since(it.sent);
-        let excuses = [(
-            success.is_some_and(is_unreported),
-            "a fault may have lost the report of a success",
-        )];
+        let is_unconfirmed = |task: &Task| {
+            truth.is_success_unconfirmed(&task.launch.task, &task.launch.agent_id, task.sent)
+        };
+        let limits = [(success.is_some_and(is_unconfirmed), Limit::Unconfirmed)];
         truth
-            .violates("resume", success.is_some(), &excuses)
+            .violates("resume", success.is_some(), &limits)
             .then(|| format!("{id} repeats a run that has succeeded"))
     }
 
@@ -61,12 +61,9 @@ impl Rule for Resume {
                 };
                 let has_failed = !attempts().any(|it| it.has_succeeded);
                 let was_broken = |it: &Task| it.sent < truth.agents[it.launch.agent].broken_until;
-                let excuses = [(
-                    has_failed && attempts().any(was_broken),
-                    "its command has failed on a broken agent",
-                )];
+                // A run resumes after an interruption, but not after a failure of its command.
                 truth
-                    .violates("resume", has_failed, &excuses)
+                    .violates("resume", has_failed && !attempts().any(was_broken), &[])
                     .then(|| format!("run {run} has not succeeded: {status}"))
             })
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::Rule;
+use crate::cases::Limit;
 use crate::events::Event;
 use crate::scheduler::facts::{Change, Fact};
 use crate::scheduler::rivals::Manner;
@@ -69,21 +70,15 @@ fn longest_obstacle(truth: &Truth) -> Duration {
 
 impl Spell {
     fn judge(&self, workload: usize, truth: &Truth) -> Option<String> {
-        let excuses = [
-            (
-                !truth.is_calm_since(self.since),
-                "the daemons were disturbed",
-            ),
-            (
-                truth.has_had_filler(),
-                "the scheduler's own tasks filled the cluster",
-            ),
+        let limits = [
+            (!truth.is_calm_since(self.since), Limit::Outage),
+            (truth.has_had_filler(), Limit::NoRoom),
             (
                 truth.agents.iter().any(|it| {
                     it.drained.is_some_and(|end| self.since < end + LAG)
                         || !it.broken_until.is_zero()
                 }),
-                "an agent was drained or broken",
+                Limit::NoRoom,
             ),
         ];
         let limit = SOON
@@ -93,7 +88,7 @@ impl Spell {
                 longest_obstacle(truth)
             };
         let waited = truth.now - self.since;
-        truth.violates("room", waited > limit, &excuses).then(|| {
+        truth.violates("room", waited > limit, &limits).then(|| {
             format!(
                 "a launch has waited for {waited:?}: {}",
                 truth.describe(workload)

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::Rule;
 use super::preemption::command_of;
+use crate::cases::Limit;
 use crate::events::Event;
 use crate::scheduler::facts::Fact;
 use crate::scheduler::rivals::{Manner, number_of};
@@ -54,11 +55,11 @@ impl Window {
         let per_weight = cpus.iter().sum::<f64>() / weights.iter().sum::<f64>();
         let mut teams = cpus.iter().zip(weights);
         let is_unfair = teams.any(|(got, weight)| got + TOLERANCE_CPUS < per_weight * weight);
-        let excuses = [(
+        let limits = [(
             !truth.is_calm_since(self.since.saturating_sub(LAG)),
-            "the daemons were disturbed",
+            Limit::Outage,
         )];
-        truth.violates("shares", is_unfair, &excuses).then(|| {
+        truth.violates("shares", is_unfair, &limits).then(|| {
             let since = self.since;
             format!("from {since:?} on, teams with the weights {weights:?} had {cpus:.2?} CPUs")
         })

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::Rule;
+use crate::cases::Limit;
 use crate::events::Event;
 use crate::scheduler::facts::{Fact, Launch};
 use crate::scheduler::truth::{LAG, Truth};
@@ -76,25 +77,17 @@ fn check_launch(launch: &Launch, truth: &Truth) -> Option<String> {
         .filter(|it| *it + REPORTED_WITHIN < decided && now < *it + AVOIDED_FOR)
         .count();
     let other = (0..truth.agents.len()).find(|it| is_good(*it, truth.horizon(), truth))?;
-    let excuses = [
-        (
-            !truth.is_calm_since(truth.horizon()),
-            "the daemons were disturbed",
-        ),
-        (
-            truth.was_filled_since(truth.horizon()),
-            "the cluster was full",
-        ),
+    let limits = [
+        (!truth.is_calm_since(truth.horizon()), Limit::Outage),
+        (truth.was_filled_since(truth.horizon()), Limit::NoRoom),
     ];
     let is_broken = now < truth.agents[agent].broken_until;
-    (is_broken && failures >= AVOIDED_AFTER && truth.violates("spread", true, &excuses)).then(
-        || {
-            format!(
-                "{} goes to agent {agent} after {failures} failures there, and not to {other}",
-                launch.task
-            )
-        },
-    )
+    (is_broken && failures >= AVOIDED_AFTER && truth.violates("spread", true, &limits)).then(|| {
+        format!(
+            "{} goes to agent {agent} after {failures} failures there, and not to {other}",
+            launch.task
+        )
+    })
 }
 
 impl Spread {
@@ -127,28 +120,22 @@ impl Spread {
             skew(now) > 1 && (now.program != before.program || skew(now) > skew(&before))
         };
         let is_worse = is_worse_among(&|it| is_good(it, before.at, truth));
-        let excuses = [
-            (
-                now.wishes > before.wishes + 1,
-                "several changes have overlapped",
-            ),
-            (has_losses, "a task was lost during the change"),
-            (!truth.is_calm_since(since), "the daemons were disturbed"),
-            (truth.was_filled_since(since), "the cluster was full"),
+        let limits = [
+            (now.wishes > before.wishes + 1, Limit::LaterRequest),
+            (has_losses, Limit::NoRoom),
+            (!truth.is_calm_since(since), Limit::Outage),
+            (truth.was_filled_since(since), Limit::NoRoom),
             (
                 (0..truth.agents.len())
                     .filter(|it| is_good(*it, before.at, truth))
                     .count()
                     < 2,
-                "fewer than two agents were free of trouble",
+                Limit::NoRoom,
             ),
-            (
-                !is_worse && is_worse_among(&|_| true),
-                "only agents with trouble are out of balance",
-            ),
+            (!is_worse && is_worse_among(&|_| true), Limit::NoRoom),
         ];
         truth
-            .violates("spread", is_worse, &excuses)
+            .violates("spread", is_worse, &limits)
             .then(|| format!("after {:?}, {}", before.agents, truth.describe(workload)))
     }
 }

@@ -5,8 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use scheduler_core::plan::StopReason;
+
 use super::Rule;
-use super::doubt::is_groundless;
+use crate::cases::Limit;
 use crate::events::Event;
 use crate::scheduler::facts::{Change, Fact, Launch};
 use crate::scheduler::plan::Part;
@@ -54,24 +56,26 @@ impl Versions {
                     "'{present}' had succeeded, and was reverted to '{program}'"
                 ));
             }
-            let excuses = [
-                (
-                    truth.has_had_own_trouble(workload),
-                    "a revert may follow a trouble of the service",
-                ),
-                (
-                    truth.has_had_common_trouble(),
-                    "a revert may follow a trouble of the cluster",
-                ),
+            let asked = wishes
+                .iter()
+                .find(|wish| wish.program() == Some(present))?
+                .asked;
+            let has_failed = truth.has_had_own_trouble(workload, asked);
+            // A rollout that makes no progress fails, whatever holds it up.
+            let limits = [
+                (!has_failed && !truth.is_calm_since(asked), Limit::Outage),
+                (!has_failed && truth.has_lacked_room(asked), Limit::NoRoom),
             ];
-            if present.flaw == Flaw::None && truth.violates("versions", true, &excuses) {
+            if truth.violates("versions", !has_failed, &limits) {
                 return Some(format!(
                     "'{present}' was reverted to '{program}' without a failure of its own"
                 ));
             }
         }
         // A removal ends the history, and without instances a version succeeds too fast to be seen.
-        let is_seen = wishes.iter().all(|it| it.count > Some(0));
+        if !wishes.iter().all(|it| it.count > Some(0)) {
+            return None;
+        }
         let latest = history.iter().rposition(|it| it.1 && it.0 != present)?;
         // An unfinished version may serve while a later one waits.
         let may_wait =
@@ -80,13 +84,8 @@ impl Versions {
             true => &history[latest..],
             false => &history[latest..=latest],
         };
-        let excuses = [(!is_seen, "a success without instances may have gone unseen")];
         truth
-            .violates(
-                "versions",
-                allowed.iter().all(|it| it.0 != program),
-                &excuses,
-            )
+            .violates("versions", allowed.iter().all(|it| it.0 != program), &[])
             .then(|| format!("w{workload} returns to '{program}' after {history:?}"))
     }
 
@@ -115,8 +114,8 @@ impl Versions {
             .filter(|it| it.launch.program == awaited);
         let has_arrived = self.established.contains(&awaited)
             && (since.any(|it| it.count == Some(0)) || tasks.any(|it| it.serves_from.is_some()));
-        let excuses = [(!is_in_force, "a later request may have ended the wait")];
-        truth.violates("versions", !has_arrived, &excuses).then(|| {
+        let limits = [(!is_in_force, Limit::LaterRequest)];
+        truth.violates("versions", !has_arrived, &limits).then(|| {
             format!(
                 "{} has started before '{awaited}' was rolled out",
                 launch.task
@@ -135,12 +134,9 @@ impl Versions {
             && self.established.contains(&program)
             // The operator lifts the quota afterwards.
             && truth.now < truth.plan.cluster.quiet_from;
-        let excuses = [(
-            !truth.is_calm_since(Duration::ZERO),
-            "a disturbance may have hidden the quota",
-        )];
-        let is_alike = |it: &Task| it.launch.program == program;
-        (is_case && is_groundless("versions", victim, is_alike, &excuses, truth)).then(|| {
+        let limits = [(!truth.is_calm_since(Duration::ZERO), Limit::Outage)];
+        let is_replaced = truth.stop_reason(victim) == Some(&StopReason::Outdated);
+        (is_case && truth.violates("versions", is_replaced, &limits)).then(|| {
             format!(
                 "{} was stopped for a version that can't fit",
                 victim.launch.task

@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 use model::ids::AgentId;
 use serde_json::{Value, json};
 
-use super::{Expectation, LASTING_TROUBLE, Report, Rule};
+use super::{Expectation, Report, Rule};
+use crate::cases::Limit;
 use crate::scheduler::facts::Change;
 use crate::scheduler::plan::Lasting;
 use crate::scheduler::truth::{Task, Truth};
@@ -37,8 +38,7 @@ fn check_service(
     let running = || truth.tasks_of(workload).filter(|it| it.runs());
     let describe = || format!("{}. Its status is {status}", truth.describe(workload));
     let is_held = despite.is_some_and(|it| may_wait(service, it, truth));
-    // A service that is held has only to give its reason, so nothing is forgiven.
-    truth.violates("waits", false, &[(is_held, LASTING_TROUBLE)]);
+    truth.count_judged("waits");
     if is_held {
         // One instance on each agent means on each that is there.
         let is_short = service.layout != Layout::PerAgent
@@ -57,7 +57,7 @@ fn check_service(
 }
 
 /// Returns a run that the scheduler has accepted, and that has not reached an agent.
-fn check_runs(workload: usize, despite: Option<Lasting>, truth: &Truth) -> Option<String> {
+fn check_runs(workload: usize, truth: &Truth) -> Option<String> {
     let wishes = truth.wishes[workload].iter();
     let mut triggers = wishes
         .filter(|it| it.change == Change::Trigger && !truth.was_removed_since(workload, it.asked));
@@ -68,17 +68,14 @@ fn check_runs(workload: usize, despite: Option<Lasting>, truth: &Truth) -> Optio
         };
         let is_missing = !truth.tasks_of(workload).any(is_attempt);
         let is_spent = |run| count_unproven(workload, run, truth) > retries;
-        let excuses = [
-            (wish.run.is_none(), "the answer to a trigger was lost"),
-            (is_missing && despite.is_some(), LASTING_TROUBLE),
+        let limits = [
+            (wish.run.is_none(), Limit::Unconfirmed),
             (
                 is_missing && wish.run.is_some_and(is_spent),
-                "each attempt of a run went to an agent that was lost",
+                Limit::Unreachable,
             ),
         ];
-        truth
-            .violates("waits", is_missing, &excuses)
-            .then_some(())?;
+        truth.violates("waits", is_missing, &limits).then_some(())?;
         Some(format!("run {} of w{workload} has not started", wish.run?))
     })
 }
@@ -115,6 +112,7 @@ impl Rule for Waits {
             .iter()
             .enumerate()
             .find_map(|(workload, status)| match (truth.count(workload), status) {
+                (None, _) if despite.is_some() => None,
                 (None, status) => {
                     // A service that has left volumes stays in the list.
                     let complaint = if status.is_none() || has_left_volumes(workload, truth) {
@@ -122,16 +120,15 @@ impl Rule for Waits {
                     } else {
                         Some(format!("w{workload} is not removed: {}", json!(status)))
                     };
-                    let excuses = [(despite.is_some(), LASTING_TROUBLE)];
-                    truth
-                        .violates("waits", complaint.is_some(), &excuses)
-                        .then_some(complaint)?
+                    truth.count_judged("waits");
+                    complaint
                 }
                 (Some(_), None) => Some(format!("w{workload} is missing")),
                 (Some(_), Some(status)) if truth.service(workload).is_some() => {
                     check_service(workload, status, despite, truth)
                 }
-                (Some(_), Some(_)) => check_runs(workload, despite, truth),
+                (Some(_), Some(_)) if despite.is_some() => None,
+                (Some(_), Some(_)) => check_runs(workload, truth),
             })
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Rule;
 use crate::events::Event;
-use crate::scheduler::facts::{Change, Fact};
+use crate::scheduler::facts::Change;
 use crate::scheduler::truth::Truth;
 use crate::scheduler::workloads::Program;
 
@@ -20,9 +20,10 @@ impl Rule for Written {
     }
 
     fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
-        let Event::Fact(Fact::Sent(launch)) = event else {
+        let Event::Launched { task, .. } = event else {
             return None;
         };
+        let launch = &truth.tasks.get(task)?.launch;
         let (program, wishes) = (launch.program, &truth.wishes[launch.program.workload]);
         launch.image.as_ref().and(launch.volumes().next())?;
         let writer = self.writers.insert(program.workload, program)?;
