@@ -12,7 +12,7 @@ use tempfile::TempDir;
 
 use crate::agent::Agent;
 use crate::http;
-use crate::process::{EVENT_TIMEOUT, Process, program};
+use crate::process::{EVENT_TIMEOUT, Process, may_retry, program};
 
 /// A master and its agents, with their files in a temporary folder. Dropping it kills them.
 pub struct Cluster {
@@ -120,7 +120,7 @@ pub fn wait_for_metric(daemon: SocketAddr, name: &str, wanted: impl Fn(f64) -> b
         if wanted(value) {
             return;
         }
-        assert!(Instant::now() < deadline, "{name} stays at {value}");
+        assert!(may_retry(deadline), "{name} stays at {value}");
     }
 }
 

@@ -19,6 +19,9 @@ use crate::once;
 /// alone takes half a minute to start.
 pub const EVENT_TIMEOUT: Duration = Duration::from_secs(90);
 
+/// Pause between the attempts of a loop that polls.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
 #[derive(Default)]
 struct Output {
     lines: Mutex<(Vec<String>, usize)>,
@@ -65,6 +68,14 @@ fn build_programs() {
     cargo.arg("--target-dir").arg(folder.parent().unwrap());
     let status = cargo.current_dir(env!("CARGO_MANIFEST_DIR")).status();
     assert!(status.unwrap().success(), "the programs can't be built");
+}
+
+/// Pauses a loop that polls, and returns whether there is time for another attempt. Without a pause, the loop and the
+/// daemon that answers it would take a whole core from other tests.
+#[must_use]
+pub fn may_retry(deadline: Instant) -> bool {
+    thread::sleep(POLL_INTERVAL);
+    Instant::now() < deadline
 }
 
 /// Waits for the end of any process.

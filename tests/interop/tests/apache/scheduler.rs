@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use serde_json::json;
 use tests::cluster::address;
 use tests::http;
-use tests::process::{EVENT_TIMEOUT, Process, program};
+use tests::process::{EVENT_TIMEOUT, Process, may_retry, program};
 
 #[test]
 fn a_waiting_service_starts_after_a_failover_of_the_scheduler() {
@@ -29,7 +29,7 @@ fn a_waiting_service_starts_after_a_failover_of_the_scheduler() {
         // Its driver may subscribe before its API leads.
         let deadline = Instant::now() + EVENT_TIMEOUT;
         while http::get(address(&scheduler), "/v1/workloads").status != 200 {
-            assert!(Instant::now() < deadline, "the scheduler doesn't lead");
+            assert!(may_retry(deadline), "the scheduler doesn't lead");
         }
         scheduler
     };

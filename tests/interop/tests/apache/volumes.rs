@@ -10,7 +10,7 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 use tests::cluster::{spawn_agent, start_agent, wait_for_metric};
 use tests::http;
-use tests::process::EVENT_TIMEOUT;
+use tests::process::{EVENT_TIMEOUT, may_retry};
 use tests::stateful::{Stateful, destroy, reserve, reserved, scalar, volume};
 
 const FLAGS: [(&str, &str); 1] = [("MESOS_ALLOCATION_INTERVAL", "50ms")];
@@ -62,7 +62,7 @@ fn our_agent_does_operations_and_drains_for_apache_mesos() {
     let deadline = Instant::now() + EVENT_TIMEOUT;
     let agents = || http::get(master.address, "/master/slaves").json();
     while agents()["slaves"][0]["drain_info"]["state"] != "DRAINED" {
-        assert!(Instant::now() < deadline, "{:#}", agents());
+        assert!(may_retry(deadline), "{:#}", agents());
     }
     call(master.address, "reactivate_agent", agent_id);
 

@@ -8,7 +8,7 @@ use tests::agent::Agent;
 use tests::cluster::{Cluster, start_agent};
 use tests::encryption::{self, Certificates, RESOURCES, command, curl, mesos, start_master};
 use tests::http;
-use tests::process::EVENT_TIMEOUT;
+use tests::process::{EVENT_TIMEOUT, may_retry};
 
 #[test]
 fn tasks_run_where_everybody_needs_a_certificate() {
@@ -154,7 +154,7 @@ fn changed_certificates_are_used_without_a_restart() {
     let second = fs::read_to_string(&path).unwrap();
     let deadline = Instant::now() + EVENT_TIMEOUT;
     while shown() != second {
-        assert!(Instant::now() < deadline, "the certificate stays the same");
+        assert!(may_retry(deadline), "the certificate stays the same");
     }
     assert_eq!(cluster.metric("runtime/tls_files_unusable"), 0.0);
 }

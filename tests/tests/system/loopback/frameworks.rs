@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use tests::cluster::Cluster;
 use tests::gated::Gated;
 use tests::http;
-use tests::process::{EVENT_TIMEOUT, Process, program};
+use tests::process::{EVENT_TIMEOUT, Process, may_retry, program};
 
 /// A framework program with its state file and transport.
 struct Tool<'a> {
@@ -184,7 +184,7 @@ fn until<T>(what: &str, mut ask: impl FnMut() -> Result<T, String>) -> T {
     loop {
         match ask() {
             Ok(answer) => return answer,
-            Err(last) => assert!(Instant::now() < deadline, "{what}; the last was {last}"),
+            Err(last) => assert!(may_retry(deadline), "{what}; the last was {last}"),
         }
     }
 }

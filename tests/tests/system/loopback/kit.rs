@@ -21,7 +21,7 @@ use actors::model::task_state::TaskStateExt as _;
 use serde_json::{Value, json};
 use tests::cluster::{self, Cluster, write_credentials};
 use tests::http;
-use tests::process::{EVENT_TIMEOUT, Process, program};
+use tests::process::{EVENT_TIMEOUT, Process, may_retry, program};
 
 #[test]
 fn the_example_logs_in() {
@@ -63,8 +63,7 @@ fn wait_for_jobs(framework: SocketAddr, is_wanted: impl Fn(&Value) -> bool) -> V
         if is_wanted(&jobs) {
             return jobs;
         }
-        assert!(Instant::now() < deadline, "{jobs:#}");
-        thread::sleep(Duration::from_millis(50));
+        assert!(may_retry(deadline), "{jobs:#}");
     }
 }
 
@@ -303,7 +302,7 @@ fn an_inverse_offer_is_heard_and_accepted() {
         if status["draining_machines"][0]["statuses"][0]["status"] == "ACCEPT" {
             break;
         }
-        assert!(Instant::now() < deadline, "{status:#}");
+        assert!(may_retry(deadline), "{status:#}");
     }
     stopper.stop();
     framework.join().unwrap();

@@ -8,7 +8,7 @@ use std::time::Instant;
 use rustix::process::Signal;
 use serde_json::json;
 use tests::cluster::{Cluster, spawn_agent};
-use tests::process::{EVENT_TIMEOUT, Process, program, wait_for_end};
+use tests::process::{EVENT_TIMEOUT, Process, may_retry, program, wait_for_end};
 use tests::scheduler::{Scheduler, command_task, framework_info};
 
 /// The agent dies after a new master has heard of the task, and before the framework is back:
@@ -81,6 +81,6 @@ fn process_in(file: &Path) -> i32 {
         if let Ok(pid) = text.trim().parse() {
             return pid;
         }
-        assert!(Instant::now() < deadline, "no pid was written");
+        assert!(may_retry(deadline), "no pid was written");
     }
 }

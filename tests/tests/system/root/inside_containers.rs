@@ -9,6 +9,7 @@ use tests::cluster::Cluster;
 use tests::http::post;
 
 use crate::loopback::inside_containers::{execute, task};
+use crate::loopback::scheduler_api::eventually;
 
 #[test]
 fn variables_of_a_task_do_not_reach_another_user() {
@@ -40,7 +41,7 @@ fn variables_of_a_task_do_not_reach_another_user() {
         let found = found.arg("-f").arg(format!("^{}", program.display()));
         found.output().unwrap().status.success()
     };
-    while !has_started() {}
+    eventually("the program starts", has_started);
     let session = json!({
         "container_id": {"value": "shell", "parent": outer},
         "command": {"value": "echo got$WORD", "user": "root"},

@@ -8,7 +8,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use tests::cluster::Cluster;
 use tests::http::{Answer, call, get};
-use tests::process::EVENT_TIMEOUT;
+use tests::process::{EVENT_TIMEOUT, may_retry};
 use tests::scheduler::{Scheduler, framework_info};
 
 use super::messages::field;
@@ -89,7 +89,7 @@ fn empty_messages_are_refused_and_not_decoded() {
         }
         let deadline = Instant::now() + EVENT_TIMEOUT;
         while undecodable() < Some(before + 2) {
-            assert!(Instant::now() < deadline, "{:?}", undecodable());
+            assert!(may_retry(deadline), "{:?}", undecodable());
         }
     }
     for peak in peaks {

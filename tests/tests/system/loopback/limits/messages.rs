@@ -5,7 +5,7 @@ use std::net::TcpStream;
 
 use tests::cluster::Cluster;
 use tests::http::{call, get};
-use tests::process::EVENT_TIMEOUT;
+use tests::process::{EVENT_TIMEOUT, may_retry};
 
 use super::{FLAT, MEGABYTE, Peak};
 
@@ -58,7 +58,7 @@ fn deep_nesting_is_refused_in_every_encoding() {
     }
     let deadline = std::time::Instant::now() + EVENT_TIMEOUT;
     while undecodable() < Some(before + 2) {
-        assert!(std::time::Instant::now() < deadline, "{:?}", undecodable());
+        assert!(may_retry(deadline), "{:?}", undecodable());
     }
     let grown = peak.grown("deep nesting");
     assert!(grown < FLAT, "grew by {grown} MB");
@@ -83,7 +83,7 @@ fn a_flood_of_messages_causes_back_pressure() {
     let unknown = || cluster.get("/__processes__/master")["unknown"].as_f64();
     let deadline = std::time::Instant::now() + EVENT_TIMEOUT;
     while unknown() < Some(1000.0) {
-        assert!(std::time::Instant::now() < deadline, "{:?}", unknown());
+        assert!(may_retry(deadline), "{:?}", unknown());
     }
     let grown = peak.grown("1 GB of messages");
     assert!(grown < 160, "grew by {grown} MB");

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use tests::cluster::{Cluster, write_credentials};
 use tests::http::{self, Answer, Connection};
-use tests::process::EVENT_TIMEOUT;
+use tests::process::{EVENT_TIMEOUT, may_retry};
 use tests::scheduler::{Scheduler, command_task, framework_info};
 
 const OPS: (&str, &str) = ("Authorization", "Basic b3BzOnNlY3JldA==");
@@ -65,7 +65,7 @@ fn usage_commands_and_shells_obey_the_rules() {
     };
     let deadline = Instant::now() + EVENT_TIMEOUT;
     while !is_measured(DEV) {
-        assert!(Instant::now() < deadline, "the task is not measured");
+        assert!(may_retry(deadline), "the task is not measured");
     }
 
     let sessions = "launch_nested_container_sessions_under_parent_with_user";

@@ -7,7 +7,7 @@ use std::time::Instant;
 use tests::agent::Agent;
 use tests::cluster::{address, metric};
 use tests::http;
-use tests::process::{EVENT_TIMEOUT, Process, program};
+use tests::process::{EVENT_TIMEOUT, Process, may_retry, program};
 
 fn command(name: &str) -> Command {
     let mut command = Command::new(program(name));
@@ -33,7 +33,7 @@ fn check(daemon: SocketAddr, actor: &str) {
     // The disk is measured in the background.
     let deadline = Instant::now() + EVENT_TIMEOUT;
     while http::get(daemon, "/metrics/snapshot").json()["system/disk_free_bytes"].is_null() {
-        assert!(Instant::now() < deadline, "{actor} has no disk metrics");
+        assert!(may_retry(deadline), "{actor} has no disk metrics");
     }
     assert!(metric(daemon, "system/disk_total_bytes") > 0.0);
 }

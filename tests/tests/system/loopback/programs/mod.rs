@@ -9,7 +9,7 @@ use std::process::Command;
 
 use tests::cluster::Cluster;
 use tests::http;
-use tests::process::{Process, program};
+use tests::process::{Process, may_retry, program};
 
 pub(crate) fn run(name: &str, args: &[&str]) -> (Option<i32>, String) {
     let mut process = Process::start(Command::new(program(name)).args(args));
@@ -99,7 +99,7 @@ fn execute_prints_each_state_and_exits_like_the_task() {
     // The program only closes its connection, and the master then removes the framework.
     let deadline = std::time::Instant::now() + tests::process::EVENT_TIMEOUT;
     while cluster.get("/frameworks")["frameworks"] != serde_json::json!([]) {
-        assert!(std::time::Instant::now() < deadline, "the framework stays");
+        assert!(may_retry(deadline), "the framework stays");
     }
 }
 

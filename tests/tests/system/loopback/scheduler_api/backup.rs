@@ -149,17 +149,14 @@ fn a_restore_repeats_no_run_of_a_scheduled_job() {
         let text = fs::read_to_string(&log).unwrap_or_default();
         text.lines().map(String::from).collect()
     };
-    let wait_for_two_more_runs = |site: &ServiceCluster| {
+    let wait_for_two_more_runs = || {
         let before = runs().len();
-        eventually("the job runs twice", || {
-            site.get("/v1/workloads/tick");
-            runs().len() >= before + 2
-        });
+        eventually("the job runs twice", || runs().len() >= before + 2);
     };
     let job = format!("job: tick\nschedule: R//PT1S\ncommand: echo $MESOS_JOB_RUN >> {log}");
     site.deploy(0, &job);
     site.mesos(0, &format!("state export {folder} --output={export}"), "");
-    wait_for_two_more_runs(&site);
+    wait_for_two_more_runs();
     // No task is left that the restored scheduler would wait for.
     site.mesos(0, "remove tick", "");
 
@@ -171,7 +168,7 @@ fn a_restore_repeats_no_run_of_a_scheduled_job() {
         let job = site.get("/v1/workloads/tick");
         job.to_string().contains("skipped")
     });
-    wait_for_two_more_runs(&site);
+    wait_for_two_more_runs();
     let numbers = runs();
     let distinct: BTreeSet<_> = numbers.iter().collect();
     assert_eq!(distinct.len(), numbers.len(), "{numbers:?}");

@@ -33,7 +33,7 @@ use std::time::Instant;
 use serde_json::Value;
 use tests::cluster::Cluster;
 use tests::http::{self, Answer};
-use tests::process::{EVENT_TIMEOUT, Process, program};
+use tests::process::{EVENT_TIMEOUT, Process, may_retry, program};
 
 /// Settings that make rollouts quick.
 pub(crate) const QUICK: &str =
@@ -46,11 +46,11 @@ pub(crate) struct ServiceCluster {
     pub(crate) cluster: Cluster,
 }
 
-/// Asks until `condition` holds. It must wait for a daemon's response or for a program.
+/// Asks until `condition` holds.
 pub(crate) fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
     let deadline = Instant::now() + EVENT_TIMEOUT;
     while !condition() {
-        assert!(Instant::now() < deadline, "timed out: {what}");
+        assert!(may_retry(deadline), "timed out: {what}");
     }
 }
 

@@ -8,8 +8,7 @@ use std::time::Instant;
 
 use serde_json::{Value, json};
 use tests::cluster::Cluster;
-use tests::http;
-use tests::process::EVENT_TIMEOUT;
+use tests::process::{EVENT_TIMEOUT, may_retry};
 use tests::scheduler::{Scheduler, command_task, framework_info};
 
 pub(crate) struct Framework {
@@ -122,10 +121,8 @@ impl Framework {
         loop {
             match fs::read_to_string(self.path(name)) {
                 Ok(text) if text.ends_with('\n') => return text,
-                _ => assert!(Instant::now() < deadline, "{name} is not written"),
+                _ => assert!(may_retry(deadline), "{name} is not written"),
             }
-            // A request paces this loop.
-            http::get(self.cluster.address, "/health");
         }
     }
 }

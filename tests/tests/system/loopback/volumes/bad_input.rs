@@ -38,7 +38,7 @@ fn operators_and_frameworks_are_told_why() {
     let used = framework.create_volume("v");
     framework.apply(&[&scalar("disk", 10.0)], &reserve(&reserved(10.0)));
     let running = framework.launch(&used, &format!("{WRITE}; exec sleep 600"), true, |_| ());
-    wait_for_path(&cluster, &folder(&cluster, "v/file"), true);
+    wait_for_path(&folder(&cluster, "v/file"), true);
     let before = reservations(&cluster);
 
     let mut escaping = volume("w", reserved(10.0));

@@ -52,7 +52,7 @@ fn create_and_kill(step: Step, kills_agent: bool, kills_leader: bool) {
     match step {
         Step::Sent => framework.offer(&[&volume]),
         Step::Pending | Step::FolderCreated => {
-            wait_for_path(&cluster, &folder(&cluster, "v"), true);
+            wait_for_path(&folder(&cluster, "v"), true);
             json!(null)
         }
         Step::Finished => framework

@@ -11,7 +11,7 @@ use std::time::Instant;
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, wait_for_metric};
 use tests::http;
-use tests::process::EVENT_TIMEOUT;
+use tests::process::{EVENT_TIMEOUT, may_retry};
 use tests::stateful::{
     Stateful, create, destroy, launch, reserve, reserved, scalar, task_with, volume,
 };
@@ -35,16 +35,10 @@ pub(crate) fn folder(cluster: &Cluster, id: &str) -> PathBuf {
     volumes.join(id)
 }
 
-fn wait_for_path(cluster: &Cluster, path: &Path, exists: bool) {
+fn wait_for_path(path: &Path, exists: bool) {
     let deadline = Instant::now() + EVENT_TIMEOUT;
     while path.exists() != exists {
-        assert!(
-            Instant::now() < deadline,
-            "{} stays as it is",
-            path.display()
-        );
-        // A request paces this loop.
-        http::get(cluster.address, "/health");
+        assert!(may_retry(deadline), "{} stays as it is", path.display());
     }
 }
 
@@ -84,7 +78,7 @@ fn data_outlives_tasks_sandboxes_and_the_agents_id_until_it_is_destroyed() {
     assert_ne!(last["agent_id"], first["agent_id"]);
     let agents = cluster.folder.path().join("agent-1/slaves");
     let former = agents.join(first["agent_id"]["value"].as_str().unwrap());
-    wait_for_path(&cluster, &former, false);
+    wait_for_path(&former, false);
     assert!(folder(&cluster, "v/file").exists());
     for (name, total) in [("cpus", 1.0), ("mem", 512.0), ("disk", 10.0)] {
         cluster.wait_for_metric(&format!("master/{name}_total"), |it| it == total);
@@ -133,7 +127,7 @@ fn the_disk_use_of_a_task_includes_its_volume() {
         if bytes.is_some_and(|it| it >> 20 == 4) {
             break;
         }
-        assert!(Instant::now() < deadline, "{usage:#}");
+        assert!(may_retry(deadline), "{usage:#}");
     }
 }
 

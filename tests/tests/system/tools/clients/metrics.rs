@@ -12,7 +12,7 @@ use regex::Regex;
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, address};
 use tests::encryption::{self, Certificates};
-use tests::process::{EVENT_TIMEOUT, Process, program};
+use tests::process::{EVENT_TIMEOUT, Process, may_retry, program};
 use tests::scheduler::{Scheduler, command_task};
 use tests::{Part, http};
 
@@ -49,7 +49,7 @@ fn scrape(daemon: SocketAddr, wanted: &[&str]) -> String {
     let text = loop {
         let text = http::get(daemon, "/metrics").text();
         match wanted.iter().find(|line| !text.contains(**line)) {
-            Some(line) => assert!(Instant::now() < deadline, "no {line} in\n{text}"),
+            Some(line) => assert!(may_retry(deadline), "no {line} in\n{text}"),
             None => break text,
         }
     };

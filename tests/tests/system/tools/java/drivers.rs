@@ -5,7 +5,7 @@ use std::time::Instant;
 use serde_json::json;
 use tests::cluster::{Cluster, start_agent, write_credentials};
 use tests::http;
-use tests::process::EVENT_TIMEOUT;
+use tests::process::{EVENT_TIMEOUT, may_retry};
 use tests::spark::Spark;
 
 use super::console::Console;
@@ -69,7 +69,7 @@ fn a_framework_suppresses_and_updates_its_roles() {
     let deadline = Instant::now() + EVENT_TIMEOUT;
     let constraints = || cluster.get("/state")["frameworks"][0]["offer_constraints"].to_string();
     while !constraints().contains("rack") {
-        assert!(Instant::now() < deadline, "{}", constraints());
+        assert!(may_retry(deadline), "{}", constraints());
     }
     wait_until_suppressed(&cluster, &[]);
     assert!(java.end().success());
