@@ -49,7 +49,7 @@ mesos run --detach --name=finished --array=1-3 --file=square.sh --collect=result
 mesos logs finished --follow
 mesos run --detach --name=waiting --array=1-3 --at_most=1 'until [ {} != 2 -o -e /srv/go ]; do sleep 0.2; done; echo {}'"#;
 
-fn as_member(script: &str) -> String {
+pub(super) fn as_member(script: &str) -> String {
     format!("{AS_MEMBER}\n{script}")
 }
 

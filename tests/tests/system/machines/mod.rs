@@ -5,6 +5,7 @@ pub(crate) mod daily_work;
 mod example;
 mod guards;
 pub(crate) mod kept_cluster;
+pub(crate) mod kept_extras;
 pub(crate) mod kept_work;
 mod teams;
 pub(crate) mod three_servers;

@@ -6,8 +6,7 @@ use actors::model::release::RELEASE;
 use tests::machines::{Machine, Machines};
 
 use super::kept_cluster::{self, AGENT, LAPTOP};
-use super::kept_work;
-use super::machines;
+use super::{kept_extras, kept_work, machines};
 use crate::loopback::packages::repository;
 
 /// Lists the processes of all tasks on a machine, including its proxy.
@@ -47,18 +46,20 @@ pub(crate) fn under_load(machines: &Machines, work: impl FnOnce()) {
 }
 
 #[test]
-fn a_cluster_of_349cdf01_opens_with_all_its_work() {
-    open_with_work(&repository().join("tests/releases/349cdf01/cluster"));
+fn a_cluster_of_06381fb8_opens_with_all_its_work() {
+    open_with_extras(&repository().join("tests/releases/06381fb8/cluster"));
 }
 
-/// Boots a saved cluster that has [`kept_work`], and uses all of that.
-pub(crate) fn open_with_work(fixture: &Path) {
+/// Boots a saved cluster that has [`kept_work`] and [`kept_extras`], uses all of that, and restores its backup.
+pub(crate) fn open_with_extras(fixture: &Path) {
     let mut machines = machines(LAPTOP);
-    kept_work::provide_image(&machines);
+    kept_extras::provide_images(&machines);
     kept_cluster::restore(&mut machines, fixture);
     kept_cluster::check(&machines);
     kept_work::check(&machines);
+    kept_extras::check(&machines);
     kept_work::use_up(&mut machines);
+    kept_extras::check_records(&machines[1]);
 }
 
 pub(crate) fn assert_is_upgraded(laptop: &Machine) {

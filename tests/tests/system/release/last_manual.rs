@@ -5,7 +5,7 @@ use tests::Part;
 use crate::loopback::docs::{check_pages, pages_in};
 use crate::loopback::packages::run;
 
-const RELEASE: &str = "349cdf01";
+const RELEASE: &str = "06381fb8";
 
 #[test]
 fn its_commands_still_print_the_same() {
@@ -15,8 +15,5 @@ fn its_commands_still_print_the_same() {
         &format!("git archive {RELEASE} README.md docs | tar --extract --directory $folder"),
         copy.path(),
     );
-    let mut pages = pages_in(copy.path());
-    // Its command runs an example that is another program today. `tests/releases` has the former one.
-    pages.retain(|it| !it.ends_with("frameworks/workers.md"));
-    check_pages(pages);
+    check_pages(pages_in(copy.path()));
 }

@@ -8,9 +8,9 @@ use tests::machines::{Machine, Machines};
 use super::package_in;
 use crate::loopback::packages::repository;
 use crate::machines::kept_cluster::{AGENT, LAPTOP};
-use crate::machines::upgrades::{assert_is_upgraded, open_with_work, under_load};
+use crate::machines::upgrades::{assert_is_upgraded, open_with_extras, under_load};
 use crate::machines::{assert_refused, await_agent, await_service, deb};
-use crate::machines::{kept_cluster, kept_work};
+use crate::machines::{kept_cluster, kept_extras, kept_work};
 
 /// Creates a cluster with the last release. Each machine has this release's package as `new.deb`.
 fn last_release() -> Machines {
@@ -41,9 +41,10 @@ fn upgrade_all(order: fn([u8; 3]) -> [u8; 4]) {
     let machines = last_release();
     let laptop = &machines[LAPTOP];
     upgrade(laptop);
+    // The last release knows all of today's keys, so a volume that shrinks stands for what only the scheduler refuses.
     assert_refused(
         laptop,
-        r"printf 'service: new\nimage: web\nkeep_files: true\n' | mesos deploy -",
+        r"printf 'service: shop/db\ncommand: date\nvolumes: [{path: data, size: 5MB}]\n' | mesos deploy -",
         "may be too old",
     );
     let [first @ .., last] = order(servers(laptop));
@@ -97,10 +98,10 @@ fn the_last_release_takes_over_when_the_only_upgraded_server_is_lost() {
 fn a_saved_cluster_of_the_last_release_opens() {
     let folder = repository().join("target/last-release/cluster");
     let saved = last_release();
-    kept_work::create(&saved);
+    kept_extras::create(&saved);
     kept_cluster::save(&saved, &folder);
     drop(saved);
-    open_with_work(&folder);
+    open_with_extras(&folder);
 }
 
 #[test]

@@ -211,12 +211,14 @@ fn the_programs_of_f2f396b8_still_compile() {
 }
 
 #[test]
-fn the_workers_of_349cdf01_still_compile() {
+fn the_workers_of_earlier_releases_still_compile() {
     let folder = tempfile::tempdir().unwrap();
-    let source =
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("releases/349cdf01/programs/workers.rs");
-    let (crates, flags) = (["actors", "serde", "tokio"], ["--emit=metadata"]);
-    let output = compile_into(&source, folder.path(), &crates, &flags);
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{errors}");
+    let releases = Path::new(env!("CARGO_MANIFEST_DIR")).join("releases");
+    for release in ["349cdf01", "06381fb8"] {
+        let source = releases.join(release).join("programs/workers.rs");
+        let (crates, flags) = (["actors", "serde", "tokio"], ["--emit=metadata"]);
+        let output = compile_into(&source, folder.path(), &crates, &flags);
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{release}: {errors}");
+    }
 }

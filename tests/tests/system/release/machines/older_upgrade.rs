@@ -1,4 +1,4 @@
-//! A cluster of the release before the last, with the package of this one.
+//! Clusters of the releases before the last, with the package of this one.
 
 use actors::model::release::RELEASE;
 use tests::machines::Machine;
@@ -6,7 +6,18 @@ use tests::machines::Machine;
 use crate::loopback::packages::repository;
 use crate::machines::kept_cluster::{self, AGENT, LAPTOP};
 use crate::machines::upgrades::{assert_is_upgraded, under_load};
-use crate::machines::{assert_harmless, machines};
+use crate::machines::{assert_harmless, kept_work, machines};
+
+#[test]
+fn a_cluster_of_349cdf01_opens_with_all_its_work() {
+    let mut machines = machines(LAPTOP);
+    let fixture = repository().join("tests/releases/349cdf01/cluster");
+    kept_work::provide_image(&machines);
+    kept_cluster::restore(&mut machines, &fixture);
+    kept_cluster::check(&machines);
+    kept_work::check(&machines);
+    kept_work::use_up(&mut machines);
+}
 
 #[test]
 fn a_cluster_of_e5749981_opens_and_takes_an_upgrade_under_load() {
