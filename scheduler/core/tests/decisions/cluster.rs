@@ -33,6 +33,9 @@ pub(crate) const START: Timestamp = Timestamp(1_767_225_600_000);
 
 const STEP: Duration = Duration::from_millis(250);
 
+/// Maximum time between two steps while nothing happens.
+const MAX_IDLE_STEP: Duration = Duration::from_secs(5);
+
 pub(crate) struct Cluster {
     pub(crate) scheduler: Scheduler,
     pub(crate) now: Timestamp,
@@ -83,6 +86,8 @@ pub(crate) struct Cluster {
     filtered: BTreeSet<String>,
     /// The monotonic clock.
     uptime: Duration,
+    /// Whether the latest step has handled no input or timer, and has only declined offers.
+    is_idle: bool,
     used_ids: BTreeSet<String>,
     inputs: VecDeque<Input>,
     answer: Option<Answer>,
@@ -198,6 +203,7 @@ impl Cluster {
             registry: None,
             filtered: BTreeSet::new(),
             uptime: Duration::ZERO,
+            is_idle: false,
             used_ids: BTreeSet::new(),
             answer: None,
             random: 1,
@@ -259,10 +265,22 @@ impl Cluster {
         assert_eq!(self.finish(&id, |_| {}), Outcome::Succeeded);
     }
 
+    /// Lets time pass. While nothing happens, the steps are longer: up to a twentieth of that time.
     pub(crate) fn pass(&mut self, seconds: u64) {
-        let until = self.now + Duration::from_secs(seconds);
+        let duration = Duration::from_secs(seconds);
+        let until = self.now + duration;
         while self.now < until {
             self.step();
+            let limit = until.min(self.now + MAX_IDLE_STEP.min(duration / 20));
+            let limit = self
+                .scheduler
+                .next_tick()
+                .map_or(limit, |due| due.min(limit));
+            // The last step before a timer stays, since its audit finds a plan that needed an earlier one.
+            while self.is_idle && self.now + 2 * STEP < limit {
+                self.now = self.now + STEP;
+                self.uptime += STEP;
+            }
         }
     }
 
@@ -342,6 +360,11 @@ impl Cluster {
     pub(crate) fn step(&mut self) {
         self.now = self.now + STEP;
         self.uptime += STEP;
+        let is_due = self
+            .scheduler
+            .next_tick()
+            .is_some_and(|due| due <= self.now);
+        let has_work = is_due || !self.inputs.is_empty() || self.offers_one_agent;
         let offer = |(id, free): (&String, &Resources)| Offer {
             id: OfferId { value: id.clone() },
             agent_id: AgentId { value: id.clone() },
@@ -390,6 +413,10 @@ impl Cluster {
             self.scheduler.audit_plans(self.now).unwrap();
         }
         let writes = self.scheduler.take_writes();
+        let only_declines = effects
+            .iter()
+            .all(|effect| matches!(effect, Effect::Decline(_)));
+        self.is_idle = !has_work && only_declines && writes.is_empty();
         if writes.is_empty() {
             return effects.into_iter().for_each(|it| self.carry_out(it));
         }
