@@ -9,6 +9,7 @@ mod old_glibc;
 mod package;
 mod singularity;
 mod soak;
+mod spark;
 
 use std::fs;
 use std::path::PathBuf;

@@ -24,7 +24,7 @@ pub(super) const ALL: [&str; 7] = [
 ];
 
 /// Starts a registry with these images. Each has the tags 1 and 2, and its tag in the variable `VERSION`.
-pub(super) fn serve(machine: &Machine, names: &[&str]) -> Registry {
+pub(crate) fn serve(machine: &Machine, names: &[&str]) -> Registry {
     let registry = Registry::start_on(machine);
     for name in names {
         let (mut image, config) = (layers(name), config(name));

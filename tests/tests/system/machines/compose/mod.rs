@@ -21,7 +21,7 @@ pub(crate) const LAPTOP: u8 = 3;
 /// An application, and the steps that differ between applications.
 pub(crate) struct Application {
     /// The name of its folder, and so of its project.
-    name: &'static str,
+    pub(crate) name: &'static str,
     /// The services that keep running, in alphabetical order.
     pub(crate) services: &'static [&'static str],
     /// Stores data, as its users do.
@@ -54,22 +54,6 @@ fn the_data_of_three_applications_outlives_new_versions_and_a_power_cut() {
     machines[database].reboot();
     for_each_application(&machines, await_recovery);
     orders::check_loopback_port(&of_member(&machines, &orders::ORDERS), &machines);
-}
-
-#[test]
-fn an_application_runs_on_mesos_local() {
-    let machines = machines(1);
-    let (machine, application) = (&machines[1], &blog::BLOG);
-    let registry = images::serve(machine, &["mariadb", "wordpress"]);
-    // Without this file, commands ask 127.0.0.1, as they do after a build from the sources.
-    machine.run("apt install ./mesos_*.deb; rm /etc/mesos/zk");
-    let command = format!("mesos-local --docker_registry={}", registry.url());
-    let local = machine.spawn_as("root", &command);
-    local.wait_for_line("Ready");
-    let project = Project::new(machine, application.name, "", "127.0.0.1");
-    project.copy_files();
-    first_day(application, &project);
-    new_version(application, &project);
 }
 
 /// Makes a cluster of two machines, whose team `acme` has a quota. Its member logs in on the laptop.
@@ -119,7 +103,7 @@ fn in_parallel<T: Send>(items: impl IntoIterator<Item = T>, work: impl Fn(T) + S
 }
 
 /// Deploys an application and uses it. Neither its files nor their short form change anything then.
-fn first_day(application: &Application, project: &Project) {
+pub(crate) fn first_day(application: &Application, project: &Project) {
     assert_eq!(project.restarted_by(project::DEPLOY), application.services);
     (application.write)(project);
     (application.check)(project);
@@ -128,7 +112,7 @@ fn first_day(application: &Application, project: &Project) {
 }
 
 /// Replaces all services by those with the next images.
-fn new_version(application: &Application, project: &Project) {
+pub(crate) fn new_version(application: &Application, project: &Project) {
     project.run("sed -i s/^VERSION=1/VERSION=2/ .env");
     assert_eq!(project.restarted_by(project::DEPLOY), application.services);
     for service in application.services {

@@ -27,7 +27,7 @@ struct Instance {
 
 impl<'a> Project<'a> {
     /// Describes a project, whose group is expected to begin with `prefix`.
-    pub(super) fn new(computer: &'a Machine, name: &'static str, prefix: &str, host: &str) -> Self {
+    pub(crate) fn new(computer: &'a Machine, name: &'static str, prefix: &str, host: &str) -> Self {
         Self {
             computer,
             name,

@@ -9,6 +9,7 @@ mod fixture;
 mod fronts;
 mod full_disks;
 mod identity;
+mod local_compose;
 mod month;
 mod older_upgrade;
 mod one_machine;

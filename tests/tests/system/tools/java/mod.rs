@@ -7,5 +7,5 @@ mod drivers;
 mod exports;
 mod log;
 pub(crate) mod programs;
-mod spark;
+pub(crate) mod spark;
 mod state;

@@ -45,13 +45,8 @@ fn a_job_follows_the_leader() {
     follow_the_leader(|url, _| url.to_owned());
 }
 
-#[test]
-fn a_job_follows_the_leader_of_a_list() {
-    follow_the_leader(|_, masters| masters.list());
-}
-
 /// Runs a job during a failover. `locator` chooses its master, given the URL of ZooKeeper.
-fn follow_the_leader(locator: impl Fn(&str, &Masters) -> String) {
+pub(crate) fn follow_the_leader(locator: impl Fn(&str, &Masters) -> String) {
     let spark = Spark::find();
     let server = ZooKeeperServer::start();
     let url = server.url("/mesos");
