@@ -56,9 +56,13 @@ fn the_page_has_the_help_of_all_commands() {
 }
 
 #[test]
-fn the_command_lines_in_the_manual_of_the_last_release_still_parse() {
-    let lines = include_str!("../../../tests/releases/349cdf01/command-lines.json");
-    for words in serde_json::from_str::<Vec<Vec<String>>>(lines).unwrap() {
+fn the_command_lines_in_the_manuals_of_earlier_releases_still_parse() {
+    let lists = [
+        include_str!("../../../tests/releases/349cdf01/command-lines.json"),
+        include_str!("../../../tests/releases/06381fb8/command-lines.json"),
+    ];
+    let parse = |list: &str| serde_json::from_str::<Vec<Vec<String>>>(list).unwrap();
+    for words in lists.into_iter().flat_map(parse) {
         let mesos = Arguments::command();
         let translated = super::guesses::translate(words.iter().map(Into::into).collect(), &mesos);
         let matches = mesos.clone().try_get_matches_from(translated.unwrap());
