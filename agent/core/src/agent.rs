@@ -174,8 +174,7 @@ impl Agent {
                 turn.push(Effect::CheckDisk);
                 self.check_space(turn);
                 turn.push(Effect::FindFormerAgents);
-                let containers = self.containers.keys().cloned().collect();
-                turn.push(Effect::RecoverContainers(containers));
+                self.begin_recovery(turn);
                 self.update_oversubscribed(turn);
                 self.check_load(turn);
                 self.measure_teams(turn);

@@ -208,6 +208,16 @@ impl Agent {
         framework.tasks.insert(id, record.executor_id);
     }
 
+    /// Looks for the checkpointed containers. That can take seconds, in which a client that follows a log must not be told
+    /// that its file is gone.
+    pub(crate) fn begin_recovery(&self, turn: &mut Turn<'_, '_>) {
+        for (framework_id, executor_id) in self.containers.values() {
+            self.attach_sandbox(turn, framework_id, executor_id);
+        }
+        let containers = self.containers.keys().cloned().collect();
+        turn.push(Effect::RecoverContainers(containers));
+    }
+
     /// Continues with the containers that still run. The executors and tasks of the others have ended.
     pub(crate) fn containers_recovered(
         &mut self,
@@ -253,7 +263,6 @@ impl Agent {
         if executor.phase == ExecutorPhase::Terminating {
             turn.push(Effect::DestroyContainer(executor.container_id.clone()));
         }
-        self.attach_sandbox(turn, framework_id, executor_id);
         self.attach_volumes(turn, framework_id, executor_id);
     }
 
@@ -496,6 +505,19 @@ mod tests {
         world.take();
         world.subscribe("t");
         assert!(matches!(&world.answers()[..], [Answer::Unavailable(_)]));
+    }
+
+    #[test]
+    fn sandboxes_are_readable_while_containers_are_looked_for() {
+        let mut world = World::registered();
+        world.running_command_task("t");
+        let mut random = || 7;
+        let mut env = Env::new(world.now, std::time::Duration::ZERO.into(), &mut random);
+        let mut agent = Agent::recover(config(), world.checkpoint(), &mut env).unwrap();
+        let mut effects = Vec::new();
+        agent.handle(crate::Input::Start, &mut env, &mut effects);
+        let is_attachment = |effect: &Effect| matches!(effect, Effect::AttachFile { .. });
+        assert!(effects.iter().any(is_attachment));
     }
 
     #[test]
