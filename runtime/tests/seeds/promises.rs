@@ -13,13 +13,11 @@ use crate::simulation::simulate;
 
 /// The name of this family in the list of known failures.
 const REPEATING_TEST: &str = "promises::one";
-/// Default number of seeds.
-const SEEDS: u64 = 10;
 /// With `SIM_SEEDS`, the number of seeds is that variable divided by this.
 const DIVISOR: u64 = 4;
 /// Default number of failures at which a run stops. `SIM_MAX_FAILURES` overrides it.
 const MAX_FAILURES: u64 = 10;
-/// Number of seeds from which a run must have judged each of [`CASES`], and each planted bug must be found.
+/// Default number of seeds. These must judge each of [`CASES`], and find each planted bug.
 const FULL_RUN: u64 = 200;
 /// Maximum share of a rule's cases that a full run may excuse.
 const MAX_EXCUSED: f64 = 0.5;
@@ -55,7 +53,7 @@ fn variable(name: &str) -> Option<u64> {
 }
 
 fn seed_count() -> u64 {
-    variable("SIM_SEEDS").map_or(SEEDS, |it| it.div_ceil(DIVISOR))
+    variable("SIM_SEEDS").map_or(FULL_RUN, |it| it.div_ceil(DIVISOR))
 }
 
 /// The sum of several seeds.

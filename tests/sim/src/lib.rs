@@ -7,8 +7,7 @@
 //! Everything is in the test folder. Run it from the top folder:
 //!
 //! ```sh
-//! cargo sim                                               # 100 seeds
-//! SIM_SEEDS=1000 cargo sim                                # as on CI
+//! cargo sim                                               # a full run, as on CI
 //! SIM_SEED=4711 cargo sim -- --exact one --nocapture      # one seed with all events
 //! ```
 //!
