@@ -15,6 +15,7 @@ mod group_volume_moves;
 mod group_volumes;
 mod images;
 mod jobs;
+mod known_failures;
 mod networks;
 mod on_deploy;
 mod outcomes;
