@@ -2,14 +2,15 @@
 
 use std::net::SocketAddr;
 
-use extensions::results::{Holdings, Review};
+use extensions::results::{End, Found, FoundTask, Holdings, Review};
 use messages::v1::master::response::{GetAgents, get_agents};
-use messages::v1::task_status::Reason;
+use messages::v1::task_status::{Reason, Source};
 use messages::v1::{self, Offer, TaskInfo, TaskState};
 use model::claims::{PREEMPTED_FOR_LABEL, REPEATED_LABEL, has_label};
 use model::{Resources, Role};
 
 use super::*;
+use crate::DETAILS_TIMEOUT;
 use crate::api::{BatchStatus, Cancellation, Collected, DEFAULT_KEEP, State, Submission, Wait};
 use crate::definition::{CommandList, Settings, Variables};
 
@@ -689,4 +690,99 @@ fn commands_beyond_a_limit_of_the_team_wait_and_cost_no_attempt() {
     assert!(!site.host.batches[&BatchId(0)].commands.may_claim());
     assert_eq!(names(&site.offer(4)), "b0-3");
     assert_eq!(site.status(0).counts.failed, 0);
+}
+
+/// Restores a backup in which the only command is done. Since then its result was lost, and a retry has made it again.
+/// Also returns the agent's answer to the survey, which the scheduler has not got yet.
+fn restored_from_before_a_retry() -> (Site, Found) {
+    let mut site = Site::with(&[(1, 1)]);
+    let first = site.offer(1);
+    site.end(&first, TaskState::TaskFinished);
+    site.list(Some(0));
+    let backup = site.records.clone();
+    site.review(&first);
+    site.change(0, BatchRequest::Retry(None));
+    let second = site.offer(1);
+    site.end(&second, TaskState::TaskFinished);
+    assert_eq!(site.status(0).state, State::Done);
+
+    let mut restored = Site::start(backup);
+    restored.now = site.now;
+    restored.host = with_env(site.now, |env| {
+        Host::new(Config::default(), &restored.records, true, env)
+    });
+    restored.subscribe();
+    restored.list(Some(0));
+    restored.review(&first);
+    assert_eq!(restored.status(0).state, State::Lost);
+    let id = second[0].task_id.value.as_str();
+    let finished = TaskStatus {
+        state: TaskState::TaskFinished.into(),
+        ..Default::default()
+    };
+    let tasks = vec![FoundTask {
+        batch: BatchId(0),
+        launch: 2,
+        task: id.into(),
+        framework: "f".into(),
+        agent: "a".into(),
+        executor: id.into(),
+        started: Duration::ZERO,
+        end: Some(End::of(&finished)),
+    }];
+    (restored, Found { tasks })
+}
+
+/// A known failure: see tests/sim/known-failures.json.
+#[test]
+#[should_panic(expected = "the later result must count")]
+fn a_restored_batch_takes_a_later_result_in_place_of_a_lost_one() {
+    let (mut site, found) = restored_from_before_a_retry();
+    site.input(Input::Found(AGENT.parse().unwrap(), found));
+    assert_eq!(
+        site.status(0).state,
+        State::Done,
+        "the later result must count"
+    );
+}
+
+/// A known failure: see tests/sim/known-failures.json.
+#[test]
+#[should_panic(expected = "nothing may start before the agent has answered")]
+fn a_retry_after_a_restore_waits_until_the_agents_have_told_what_has_run() {
+    let (mut site, _) = restored_from_before_a_retry();
+    site.change(0, BatchRequest::Retry(None));
+    assert_eq!(
+        names(&site.offer(1)),
+        "",
+        "nothing may start before the agent has answered"
+    );
+}
+
+/// A known failure: see tests/sim/known-failures.json.
+#[test]
+#[should_panic(expected = "the command must run again")]
+fn a_dead_container_costs_no_attempt_although_its_agent_is_lost_before_it_tells_the_reason() {
+    let mut site = Site::with(&[(1, 1)]);
+    let tasks = site.offer(1);
+    site.end(&tasks, TaskState::TaskRunning);
+    site.list(Some(1));
+    site.list(None);
+    // The scheduler has missed the agent's update, and gets only the master's summary of it.
+    let summary = TaskStatus {
+        task_id: tasks[0].task_id.clone(),
+        agent_id: Some(tasks[0].agent_id.clone()),
+        state: TaskState::TaskFailed.into(),
+        source: Some(Source::Master.into()),
+        reason: Some(Reason::Reconciliation.into()),
+        ..Default::default()
+    };
+    let update = FrameworkEvent::Update(Box::new(summary));
+    site.input(Input::Framework(pool(), update));
+    site.wait(DETAILS_TIMEOUT);
+    assert_eq!(
+        site.status(0).state,
+        State::Waiting,
+        "the command must run again"
+    );
 }

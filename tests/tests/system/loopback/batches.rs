@@ -371,3 +371,39 @@ fn a_drain_ends_while_the_client_is_away_and_its_results_are_kept() {
     assert!(printed(&cluster, &arguments).contains("2 of 2 commands finished"));
     gated.assert_each_ran_once();
 }
+
+/// A known failure: see tests/sim/known-failures.json.
+#[test]
+#[should_panic(expected = "a command that has succeeded must not run again")]
+fn a_success_counts_although_the_container_dies_before_it_is_reported() {
+    // The command's process disappears once its executor has collected the exit status.
+    const KILL_EXECUTOR: &str = "until read executor command < runs; do sleep 0.02; done
+        while [ -e /proc/$command ]; do sleep 0.02; done
+        kill -9 $executor";
+    let mut cluster = Cluster::start();
+    let folder = cluster.folder.path().to_owned();
+    let command = format!(
+        "cd {}; echo $PPID $$ >> runs; until [ -e gate ]; do sleep 0.02; done",
+        folder.display()
+    );
+    fs::write(folder.join("commands"), command).unwrap();
+    let mut run = mesos(&cluster, &["run", "--commands=commands", "--no-quiet"]);
+    run.wait_for_line("TASK_RUNNING");
+
+    // Without an agent, the executor can't report the success.
+    let (agent, at) = &mut cluster.agents[0];
+    agent.kill();
+    fs::write(folder.join("gate"), "").unwrap();
+    let mut killer = Command::new("sh");
+    killer.args(["-c", KILL_EXECUTOR]).current_dir(&folder);
+    assert!(Process::start(&mut killer).wait().success());
+    agent.restart(at.port());
+    assert!(run.wait().success(), "{}", run.printed());
+    let runs = fs::read_to_string(folder.join("runs")).unwrap();
+    assert_eq!(
+        runs.lines().count(),
+        1,
+        "a command that has succeeded must not run again: {}",
+        run.printed()
+    );
+}
