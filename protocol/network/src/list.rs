@@ -26,6 +26,10 @@ pub struct List {
     pub services: BTreeMap<HostName, Service>,
     /// The machines that have members, by their addresses. Agents with one address are one machine.
     pub machines: BTreeMap<IpAddr, Machine>,
+    /// A number that grows with each new member. It tells a new leader whether the list can have members that its state
+    /// has never had. Release 1.14 drops it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub serial: Option<u64>,
 }
 
 /// A service in its network.
@@ -139,6 +143,7 @@ mod tests {
                 port: 61001,
                 services: [("db".parse().unwrap(), service)].into(),
                 machines: [(Ipv4Addr::LOCALHOST.into(), machine)].into(),
+                serial: None,
             };
             list.check()
         };

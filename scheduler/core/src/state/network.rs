@@ -126,6 +126,7 @@ impl GroupNetwork {
             port,
             services: BTreeMap::new(),
             machines: BTreeMap::new(),
+            serial: None,
         };
         Self {
             list: Arc::new(list),
@@ -169,8 +170,9 @@ impl GroupNetwork {
         let is_free = |address| !is_taken(&self.list, address);
         if let Some((position, address)) = first_free(self.list.subnet, start, is_free) {
             self.next_member = position + 1;
-            let machines = &mut Arc::make_mut(&mut self.list).machines;
-            let machine = machines.entry(machine).or_default();
+            let list = Arc::make_mut(&mut self.list);
+            list.serial = Some(self.next_member);
+            let machine = list.machines.entry(machine).or_default();
             machine.key = key;
             machine.members.insert(executor(task), address);
         }
@@ -186,6 +188,8 @@ impl GroupNetwork {
             return;
         }
         let list = Arc::make_mut(&mut self.list);
+        list.serial = list.serial.max(theirs.serial);
+        self.next_member = self.next_member.max(list.serial.unwrap_or(0));
         // Running programs have looked these addresses up.
         for (name, service) in &theirs.services {
             let has_room = list.services.len() < MAX_SERVICES || list.services.contains_key(name);

@@ -16,6 +16,7 @@ mod group_volumes;
 mod images;
 mod jobs;
 mod known_failures;
+mod network_lists;
 mod networks;
 mod on_deploy;
 mod outcomes;

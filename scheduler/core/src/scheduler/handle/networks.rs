@@ -72,7 +72,7 @@ impl NetworkHandler<'_> {
             if let Ok(group) = name.as_str().parse::<Name>()
                 && let Some(mut network) = self.store.networks.get(&group).cloned()
             {
-                self.inherit(&mut network, &list, turn.now);
+                self.inherit(&group, &mut network, &list, turn.now);
                 self.store.networks_mut().insert(group.clone(), network);
                 self.routers.mark_stale(&group);
             }
@@ -184,7 +184,7 @@ impl NetworkHandler<'_> {
         let held: Vec<_> = self.routers.held_lists(&name).collect();
         let mut network = GroupNetwork::new(self.subnet, self.free_port(group)?);
         for list in held {
-            self.inherit(&mut network, list, now);
+            self.inherit(group, &mut network, list, now);
         }
         Some(network)
     }
@@ -210,10 +210,13 @@ impl NetworkHandler<'_> {
 
     /// Takes over what a lost state has put into an agent's list. The list of an agent that has only missed this
     /// state's last changes adds nothing.
-    fn inherit(&self, network: &mut GroupNetwork, list: &List, now: Timestamp) {
+    fn inherit(&self, group: &Name, network: &mut GroupNetwork, list: &List, now: Timestamp) {
         let store = &*self.store;
         let is_looking = store.restored.iter().any(|it| it.is_looking(now));
-        network.inherit(list, |task| is_looking || !store.counts_as_ended(task));
+        // A restored state may have added members of its own, and so have overtaken the lost state's serial numbers.
+        if is_looking || !self.routers.is_from_before(group, list) {
+            network.inherit(list, |task| is_looking || !store.counts_as_ended(task));
+        }
     }
 
     /// Forgets the unknown members that were adopted or have ended, and adds the others to `contents`. One on an agent

@@ -17,7 +17,7 @@ use model::{FrameworkId, TaskId};
 use super::{KnownAgent, set_member};
 use crate::plan::{NetworkFacts, Plan, RouterFacts};
 use crate::scheduler::{Changed, ClockStep, Effect, Timer, Turn};
-use crate::state::{Agent, GroupNetwork, NetworkFault, NetworkSupport, Shortage};
+use crate::state::{Agent, GroupNetwork, NetworkFault, NetworkSupport, Shortage, State};
 use crate::{Name, Timestamp};
 use link::Link;
 
@@ -35,6 +35,8 @@ pub(crate) struct Routers {
     /// By the addresses of the agents' daemons, which keep their lists also under a new ID.
     links: BTreeMap<SocketAddr, Link>,
     networks: BTreeMap<Name, Routed>,
+    /// The serial number of each stored list at this leader's election.
+    first_serials: BTreeMap<Name, u64>,
     /// The tasks that get the new connections of each member in each of its networks, by its latest plan.
     backends: BTreeMap<Name, BTreeMap<Name, BTreeSet<TaskId>>>,
     /// The members whose plans depend on agents.
@@ -65,6 +67,22 @@ pub(crate) struct RouterAgent {
 }
 
 impl Routers {
+    pub(crate) fn new(state: &State) -> Self {
+        let networks = state.networks.iter();
+        let serials =
+            networks.filter_map(|(group, network)| Some((group.clone(), network.list.serial?)));
+        Self {
+            first_serials: serials.collect(),
+            ..Self::default()
+        }
+    }
+
+    /// Returns whether an agent's list is known to be no newer than the state that this leader has taken over.
+    pub(crate) fn is_from_before(&self, group: &Name, list: &List) -> bool {
+        let serials = list.serial.zip(self.first_serials.get(group));
+        serials.is_some_and(|(theirs, own)| theirs <= *own)
+    }
+
     /// Records the plan of a workload that is a member of its group's network, or has been one.
     pub(crate) fn set_plan(&mut self, name: &Name, plan: &Plan) {
         let before = self.backends.remove(name).unwrap_or_default();
