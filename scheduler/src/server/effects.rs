@@ -201,7 +201,11 @@ impl Leader {
                 );
             }
             leader.has_listed_agents = agents.is_ok();
-            leader.feed(Input::Agents(agents.ok().map(all_agents)), context);
+            let input = match agents {
+                Err(error) if is_refusal(&error) => Input::AgentsRefused,
+                listed => Input::Agents(listed.ok().map(all_agents)),
+            };
+            leader.feed(input, context);
         });
     }
 
@@ -215,7 +219,7 @@ impl Leader {
         context.run(list, |leader, listed, context| {
             let hosts = match listed {
                 Ok(listed) => listed.unreachable_hosts(),
-                Err(error @ (ClusterError::Refused { status: 400..500, .. } | ClusterError::Unauthenticated)) => {
+                Err(error) if is_refusal(&error) => {
                     warn!(%error, "can't list the unreachable agents, so singletons don't wait for them");
                     BTreeMap::new()
                 }
@@ -257,6 +261,18 @@ impl Leader {
             leader.feed(input, context);
         });
     }
+}
+
+/// Returns whether the master has answered that it doesn't know or allow a call. Any other error may pass.
+pub(super) const fn is_refusal(error: &ClusterError) -> bool {
+    matches!(
+        error,
+        ClusterError::Unauthenticated
+            | ClusterError::Refused {
+                status: 400..500,
+                ..
+            }
+    )
 }
 
 /// Lists the agents that have not returned to the master since its election as inactive, after the others.

@@ -1,5 +1,7 @@
 //! Passes each input to its handlers, with the parts of the state that they need. Nothing is decided here.
 
+use messages::v1::master::response::get_agents::Agent;
+
 use super::handle::{
     Deployer, DescriptionHandler, Launcher, NetworkHandler, VolumeHandler, VolumeMover, adoption,
     claims, drains, migrations, offers, probes, rebalancing, reconciliation, reports, restore,
@@ -70,11 +72,9 @@ impl Scheduler {
                     turn.effects.push(Effect::Acknowledge(status));
                 }
             }
-            Input::Agents(list) => {
-                if agents.record_list(list, self.settings.roles(), turn.now) {
-                    self.dispatch_agent_list(turn);
-                }
-            }
+            Input::Agents(None) => agents.record_unanswered(turn.now),
+            Input::Agents(list @ Some(_)) => self.dispatch_agent_list(list, turn),
+            Input::AgentsRefused => self.dispatch_agent_list(None, turn),
             Input::Described(agent, described) => {
                 self.description_handler().described(agent, described, turn)
             }
@@ -180,7 +180,9 @@ impl Scheduler {
         Ok(Accepted::new(self.store.version, None))
     }
 
-    fn dispatch_agent_list(&mut self, turn: &mut Turn<'_, '_>) {
+    fn dispatch_agent_list(&mut self, list: Option<Vec<Agent>>, turn: &mut Turn<'_, '_>) {
+        self.agents
+            .record_list(list, self.settings.roles(), turn.now);
         migrations::add_agent_ports(&mut self.store, &mut self.agents);
         self.volume_handler().agents_listed(turn);
         self.volume_mover().agents_listed(turn.now);
@@ -256,7 +258,7 @@ impl Scheduler {
             settings: &self.settings,
             ports: &self.ports,
         };
-        deployer.review_images(&self.agents, &self.session, &mut self.images, turn);
+        deployer.review_images(&self.agents, &mut self.images, turn);
     }
 
     pub(super) fn network_handler(&mut self) -> NetworkHandler<'_> {

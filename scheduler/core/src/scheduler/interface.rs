@@ -42,9 +42,11 @@ pub enum Input {
     InverseOffers(Vec<InverseOffer>),
     /// The status of a task.
     Update(Box<TaskStatus>),
-    /// The result of [`Effect::ListAgents`]. `None` if the master did not tell. Agents that have not
+    /// The result of [`Effect::ListAgents`]. `None` if the master has not answered. Agents that have not
     /// returned to a new master yet are listed as inactive.
     Agents(Option<Vec<get_agents::Agent>>),
+    /// The result of [`Effect::ListAgents`] if the master refuses that call.
+    AgentsRefused,
     /// The quotas that the master had at that time. They come before the agents.
     Quotas(Vec<QuotaConfig>),
     /// The master's answer to [`Effect::Claim`].

@@ -13,6 +13,7 @@ mod gates;
 mod gating_checks;
 mod group_volume_moves;
 mod group_volumes;
+mod image_lookups;
 mod images;
 mod jobs;
 mod known_failures;

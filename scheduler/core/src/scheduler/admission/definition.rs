@@ -146,8 +146,7 @@ impl Admission<'_> {
         }
         let mut next = self.next_version(name, spec, edits)?;
         let gates = Gates {
-            image: (lacks_image && next.spec.task.resolved_image().is_none())
-                .then_some(ImageGate::Find),
+            image: images::gate_of_rollback(&next).filter(|_| lacks_image),
             ..Gates::default()
         };
         edits.gates.insert(name.clone(), gates);

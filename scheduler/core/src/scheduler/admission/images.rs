@@ -46,6 +46,19 @@ pub(super) fn gate_of_restart(old: &Workload, next: &Revision, edits: &Edits) ->
     }
 }
 
+/// Returns the gate of a return to a version that has missed its lookup. A version with an image keeps that one, in spite of
+/// `force_pull`.
+pub(super) fn gate_of_rollback(next: &Revision) -> Option<ImageGate> {
+    let task = &next.spec.task;
+    if task.resolved_image().is_some() {
+        None
+    } else if task.container.iter().any(|container| container.force_pull) {
+        Some(ImageGate::RefreshAndRestart)
+    } else {
+        Some(ImageGate::Find)
+    }
+}
+
 /// Returns whether a version has ended before its image was found.
 pub(super) fn missed_lookup(workload: &Workload, revision: &Revision) -> bool {
     let outcome = workload.outcomes.get(&revision.version);

@@ -12,9 +12,7 @@ use crate::Timestamp;
 use crate::access::Identity;
 use crate::placement::Constraints;
 use crate::scheduler::Turn;
-use crate::scheduler::parts::{
-    Agents, ImageRequests, ListState, Question, Reply, Session, Settings, Store,
-};
+use crate::scheduler::parts::{Agents, ImageRequests, ListState, Question, Reply, Settings, Store};
 use crate::spec::Engine;
 use crate::state::{Agent, Workload};
 
@@ -41,7 +39,6 @@ pub(super) enum Finding {
 pub(super) struct Lookup<'a> {
     pub(super) store: &'a Store,
     pub(super) agents: &'a Agents,
-    pub(super) session: &'a Session,
     pub(super) settings: &'a Settings,
     pub(super) requests: &'a mut ImageRequests,
     pub(super) workload: &'a Workload,
@@ -70,15 +67,6 @@ impl<'a> Lookup<'a> {
         self.agents.listed() < asked && (asked - LIST_TIMEOUT..asked + LIST_TIMEOUT).contains(&now)
     }
 
-    /// Returns whether the requests for the list may have failed only because there was no master.
-    fn may_get_list(&self) -> bool {
-        let resumed = self
-            .session
-            .resumed()
-            .filter(|_| self.session.is_subscribed());
-        resumed.is_none_or(|it| !self.agents.was_asked_since(it))
-    }
-
     /// Returns whether only an offer has told of an agent. Offers name no release.
     fn is_unlisted(&self, agent: &Agent) -> bool {
         let known = self.agents.get(&agent.id);
@@ -92,7 +80,7 @@ impl<'a> Lookup<'a> {
         // An agent that has just joined has no known release.
         let old = (old.iter()).find(|it| it.release.is_some() || capable.is_empty());
         match (self.agents.list_state(), old) {
-            (ListState::Refused, _) if self.may_get_list() => {
+            (ListState::Pending, _) => {
                 return Finding::Waiting("once the master answers".to_owned());
             }
             (ListState::Refused, _) => {

@@ -11,7 +11,7 @@ use super::Deployer;
 use super::image_lookup::{Finding, Lookup};
 use crate::scheduler::Turn;
 use crate::scheduler::admission::version_with_same_instances;
-use crate::scheduler::parts::{Agents, ImageRequests, Session, Store};
+use crate::scheduler::parts::{Agents, ImageRequests, Store};
 use crate::state::{Gates, ImageGate, Revision, Stage, Workload};
 use crate::{DeploymentId, Name};
 
@@ -20,7 +20,6 @@ impl Deployer<'_> {
     pub(crate) fn review_images(
         &mut self,
         agents: &Agents,
-        session: &Session,
         requests: &mut ImageRequests,
         turn: &mut Turn<'_, '_>,
     ) {
@@ -41,7 +40,6 @@ impl Deployer<'_> {
                 let mut lookup = Lookup {
                     store: self.store,
                     agents,
-                    session,
                     settings: self.settings,
                     requests,
                     workload,

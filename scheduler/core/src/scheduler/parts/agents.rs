@@ -25,9 +25,6 @@ const LIST_INTERVAL: Duration = Duration::from_secs(5);
 /// Time after which a failed request is repeated while rollouts wait for the first list.
 const FIRST_LIST_RETRY: Duration = Duration::from_millis(500);
 
-/// Number of requests for the list that may fail in a row before the scheduler does without it.
-const MAX_LIST_FAILURES: u32 = 3;
-
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Agents {
     known: BTreeMap<AgentId, KnownAgent>,
@@ -40,8 +37,6 @@ pub(crate) struct Agents {
     was_polled: bool,
     /// Whether a request for the list is under way.
     is_listing: bool,
-    /// Number of requests that have failed since the latest list.
-    failures: u32,
     /// Time of the latest request for the list.
     requested: Timestamp,
     listed: Timestamp,
@@ -182,11 +177,6 @@ impl Agents {
         self.changes.insert(Changed::Agents);
     }
 
-    /// Returns whether a request for the list has begun at `time` or later, and has ended.
-    pub(crate) fn was_asked_since(&self, time: Timestamp) -> bool {
-        !self.is_listing && self.requested >= time
-    }
-
     /// Asks the master for the list as soon as the interval allows.
     pub(crate) fn request_list(&mut self, turn: &mut Turn<'_, '_>) {
         self.was_polled = true;
@@ -215,34 +205,36 @@ impl Agents {
         self.next_list = now;
     }
 
-    /// Records the master's answer. Returns `false` for a failure that may pass, from which nothing follows.
+    /// Records that a request has got no answer. That says nothing about the list, since the master may be out of reach.
+    pub(crate) fn record_unanswered(&mut self, now: Timestamp) {
+        self.is_listing = false;
+        self.next_list = match self.list_state {
+            ListState::Pending => now + FIRST_LIST_RETRY,
+            ListState::Available | ListState::Refused => now + LIST_INTERVAL,
+        };
+    }
+
+    /// Records the master's list, or with `None` its refusal.
     pub(crate) fn record_list(
         &mut self,
         list: Option<Vec<get_agents::Agent>>,
         roles: &BTreeSet<Role>,
         now: Timestamp,
-    ) -> bool {
-        let (was_requested, before) = (mem::take(&mut self.is_listing), self.list_state);
+    ) {
+        let before = self.list_state;
         let size = list.as_ref().map_or(0, Vec::len);
+        self.is_listing = false;
         self.next_list = now + LIST_INTERVAL + Duration::from_millis(size as u64);
         if let Some(list) = list {
-            (self.list_state, self.failures) = (ListState::Available, 0);
+            self.list_state = ListState::Available;
             self.replace_known(&list, roles);
         } else {
-            self.failures = self.failures.saturating_add(1);
-            if was_requested && before != ListState::Refused && self.failures < MAX_LIST_FAILURES {
-                if before == ListState::Pending {
-                    self.next_list = now + FIRST_LIST_RETRY;
-                }
-                return false;
-            }
             self.list_state = ListState::Refused;
         }
         if self.list_state != before {
             self.changes.insert(Changed::AgentListDiffers);
         }
         self.changes.insert(Changed::Agents);
-        true
     }
 
     fn replace_known(&mut self, list: &[get_agents::Agent], roles: &BTreeSet<Role>) {
