@@ -111,6 +111,7 @@ pub(crate) async fn ask(
             Refusal::Limit(_) => error(403).with_code(RefusalCode::Limit),
             Refusal::Invalid(_) => error(422),
             Refusal::Conflict(_) => error(409),
+            Refusal::LimitsUnknown => error(503),
         }
     })
 }

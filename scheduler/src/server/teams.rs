@@ -20,13 +20,17 @@ use tokio::sync::oneshot;
 use tracing::{debug, warn};
 
 use super::candidate::GroupsChanged;
+use super::effects::is_refusal;
 use super::view::View;
 use super::{Options, leader};
 
 /// The name of the actor. With `teams`, its routes would hide that page.
 pub(super) const NAME: &str = "team-usage";
 
-/// Minimum pause between two requests for the master's table.
+/// The path of the master's table.
+const PATH: &str = "/master/team-usage";
+
+/// Minimum pause between two requests for the table.
 const MIN_PAUSE: Duration = Duration::from_secs(2);
 
 /// The pause while a new leader has no master. Teams' deployments wait for its first table.
@@ -70,23 +74,32 @@ impl Teams {
         }
     }
 
+    /// Returns a client for the master, if there is one.
+    fn cluster(&self, context: &Context<'_, Self>) -> Option<Cluster> {
+        let url = self.view.master_url.load_full()?;
+        let master = url.split('/').nth(2)?;
+        Some(Cluster::on(
+            context.node().clone(),
+            master,
+            self.authorization.clone(),
+        ))
+    }
+
     fn ask_master(&mut self, context: &mut Context<'_, Self>) {
-        let url = self.view.master_url.load_full();
-        let master = url.as_ref().and_then(|it| it.split('/').nth(2));
         let has_teams = self.groups.has_teams();
-        let Some(master) = master.filter(|_| has_teams) else {
-            let is_awaited = has_teams && self.rows.is_none();
-            context.after(
-                if is_awaited { FIRST_PAUSE } else { MIN_PAUSE },
-                Self::ask_master,
-            );
+        // Batches in a team's role wait for the first table, even if no group is a team.
+        if !has_teams && self.rows.is_none() {
+            self.publish(UsageTable::default(), context);
+        }
+        let Some(cluster) = self.cluster(context).filter(|_| has_teams) else {
+            let pause = self.rows.as_ref().map_or(FIRST_PAUSE, |_| MIN_PAUSE);
+            context.after(pause, Self::ask_master);
             return;
         };
-        let cluster = Cluster::on(context.node().clone(), master, self.authorization.clone());
         let start = context.now();
         let lists_agents = self.next_measurement <= Some(start);
         let asking = async move {
-            let table = cluster.json::<UsageTable>("/master/team-usage").await?;
+            let table = cluster.json::<UsageTable>(PATH).await?;
             let agents = if lists_agents {
                 Some(cluster.agents().await?)
             } else {
@@ -95,7 +108,9 @@ impl Teams {
             Ok::<_, ClusterError>((table, agents))
         };
         context.run(asking, move |actor, answer, context| {
-            let pause = (context.now() - start) * PAUSE_FACTOR;
+            // The time until a request fails says nothing about the cluster's size.
+            let factor = if answer.is_ok() { PAUSE_FACTOR } else { 0 };
+            let pause = (context.now() - start) * factor;
             context.after(pause.clamp(MIN_PAUSE, MAX_PAUSE), Self::ask_master);
             match answer {
                 Ok((table, agents)) => {
@@ -105,12 +120,7 @@ impl Teams {
                     actor.publish(table, context);
                 }
                 // A master of release 1.13 has no table, and access rules may hide it.
-                Err(
-                    ClusterError::Unauthenticated
-                    | ClusterError::Refused {
-                        status: 400..=499, ..
-                    },
-                ) if actor.rows.is_none() => {
+                Err(error) if is_refusal(&error) && actor.rows.is_none() => {
                     actor.publish(UsageTable::default(), context);
                 }
                 // The former table stays in force.

@@ -70,7 +70,7 @@ impl Host {
         let usage = check_form(&submission).map_err(Refusal::Invalid)?;
         self.check_needs(&pool, &submission.settings.needs)?;
         self.check_limits(&pool, usage)?;
-        check_disk(&self.teams, &pool).map_err(Refusal::Limit)?;
+        check_disk(self.teams.as_deref(), &pool)?;
         let has_env = !submission.env.0.is_empty();
         if let Some(reason) = self.config.refuse_secrets.as_ref().filter(|_| has_env) {
             return Err(Refusal::Invalid(format!(
@@ -153,9 +153,13 @@ impl Host {
 }
 
 /// Checks that a pool's team is within its disk space. Otherwise no further command may add to its results.
-pub(super) fn check_disk(table: &UsageTable, pool: &PoolKey) -> Result<(), String> {
-    let row = teams::of_role(pool.role.as_str()).and_then(|it| table.get_key_value(it));
-    row.map_or(Ok(()), |(team, usage)| usage.check(team, Item::Disk, 0.0))
+pub(super) fn check_disk(table: Option<&UsageTable>, pool: &PoolKey) -> Result<(), Refusal> {
+    let Some(team) = teams::of_role(pool.role.as_str()) else {
+        return Ok(());
+    };
+    let usage = table.ok_or(Refusal::LimitsUnknown)?.get(team);
+    let checked = usage.map_or(Ok(()), |usage| usage.check(team, Item::Disk, 0.0));
+    checked.map_err(Refusal::Limit)
 }
 
 /// Checks the client's rights, and returns the batch's pool. If there are rules, a batch gets no more than its client's

@@ -203,6 +203,9 @@ pub enum Refusal {
     /// It would exceed a limit.
     #[error("{0}")]
     Limit(String),
+    /// A new leader has no table of teams yet.
+    #[error("The scheduler has not read the limits of teams from the master yet: try again")]
+    LimitsUnknown,
 }
 
 impl BatchRequest {

@@ -78,7 +78,8 @@ pub struct Host {
     tombstones: BTreeMap<BatchId, Duration>,
     pools: BTreeMap<PoolKey, Pool>,
     agents: Agents,
-    teams: Arc<UsageTable>,
+    /// `None` while a new leader waits for the first table.
+    teams: Option<Arc<UsageTable>>,
     recovery: Recovery,
     /// The batches that have changed since they were last settled.
     touched: BTreeSet<BatchId>,
@@ -125,7 +126,7 @@ impl Host {
                 .map(|(key, id)| (key, Pool::new(Some(id), now)))
                 .collect(),
             agents: Agents::new(is_restored, now),
-            teams: Arc::default(),
+            teams: None,
             recovery: Recovery::new(&stored.batches, is_restored),
             touched: BTreeSet::new(),
             wakes: BTreeSet::new(),
@@ -162,7 +163,7 @@ impl Host {
             Input::Agents(list) => self.agents_listed(list),
             Input::Holdings(agent, holdings) => self.holdings_reported(agent, holdings, effects),
             Input::Found(agent, found) => self.tasks_found(agent, found, effects),
-            Input::Teams(teams) => self.teams = teams,
+            Input::Teams(teams) => self.teams = Some(teams),
             Input::Tick => self.tick(effects),
         }
     }

@@ -53,7 +53,7 @@ impl Host {
         let Some(pool) = self.pools.get_mut(key).filter(|it| it.is_subscribed()) else {
             return;
         };
-        let is_over_limit = check_disk(&self.teams, key).is_err();
+        let is_over_limit = check_disk(self.teams.as_deref(), key).is_err();
         if pool.queue.is_empty() || self.recovery.is_active() || is_over_limit {
             pool.is_suppressed = true;
             call(Call::Suppress);

@@ -293,7 +293,7 @@ impl Host {
                     return false;
                 }
                 Connection::Subscribed => {
-                    let is_within_limit = check_disk(&self.teams, key).is_ok();
+                    let is_within_limit = check_disk(self.teams.as_deref(), key).is_ok();
                     let may_launch = is_within_limit && !self.recovery.is_active();
                     let kills = pool.due_kills(now);
                     if !kills.is_empty() {

@@ -2,10 +2,10 @@
 
 use scheduler_core::Timestamp;
 
-use super::Host;
 use super::admission::check_disk;
 use super::batch::Batch;
 use super::pool::Connection;
+use super::{Host, Refusal};
 use crate::api::{BatchStatus, CommandStatus, Counts, Cursor, MAX_PAGE, Results, State, Wait};
 use crate::batch_log::LastRun;
 use crate::definition::Settings;
@@ -90,8 +90,10 @@ impl Host {
             Connection::Subscribed if self.recovery.is_active() => return Some(Wait::Recovering),
             Connection::Subscribed => {}
         }
-        if let Err(reason) = check_disk(&self.teams, &batch.pool) {
-            return Some(Wait::for_limit(reason));
+        match check_disk(self.teams.as_deref(), &batch.pool) {
+            Ok(()) => {}
+            Err(Refusal::LimitsUnknown) => return Some(Wait::NoMaster),
+            Err(refusal) => return Some(Wait::for_limit(refusal.to_string())),
         }
         batch.commands.wait(&batch.tasks).or_else(|| {
             let place = batch.queued.as_ref()?;

@@ -786,3 +786,56 @@ fn a_dead_container_costs_no_attempt_although_its_agent_is_lost_before_it_tells_
         "the command must run again"
     );
 }
+
+#[test]
+fn a_new_leader_neither_takes_nor_starts_a_teams_batch_until_it_knows_the_limits() {
+    let submit = |id| {
+        let role = "teams/shop".to_owned();
+        Request::Submit(Box::new(Submission {
+            role,
+            settings: Settings {
+                needs: "cpus:1;mem:32".to_owned().try_into().unwrap(),
+                attempts: 1,
+                ..Settings::default()
+            },
+            ..submission(id, 1, 1)
+        }))
+    };
+    let key = PoolKey {
+        role: Role::parse("teams/shop").unwrap(),
+        ..pool()
+    };
+    let launches = |site: &mut Site| {
+        let resources = Resources::parse("cpus:1;mem:32", &Role::any()).unwrap();
+        let offer = Offer {
+            resources: resources.to_proto(),
+            ..Offer::default()
+        };
+        site.input(Input::Framework(
+            key.clone(),
+            FrameworkEvent::Offers(vec![offer]),
+        ));
+        site.take(|effect| matches!(effect, Effect::Call(_, Call::Launch(..))).then_some(()))
+            .len()
+    };
+    let mut first = Site::start(Records::new());
+    first.input(Input::Teams(Arc::default()));
+    first.ask(submit(0)).unwrap();
+
+    let mut site = Site::start(first.records);
+    site.input(Input::Tick);
+    site.input(Input::Framework(
+        key.clone(),
+        FrameworkEvent::Subscribed("f".into()),
+    ));
+    // The wait for the agents' answers ends.
+    site.list(None);
+    site.list(None);
+    assert_eq!(launches(&mut site), 0);
+    let refusal = site.ask(submit(1)).unwrap_err().to_string();
+    assert!(refusal.contains("has not read the limits"), "{refusal}");
+
+    site.input(Input::Teams(Arc::default()));
+    assert_eq!(launches(&mut site), 1);
+    site.ask(submit(1)).unwrap();
+}

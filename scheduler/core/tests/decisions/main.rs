@@ -38,6 +38,7 @@ mod spreading;
 mod teams;
 mod triggers;
 mod udp_and_loopback;
+mod unknown_limits;
 mod uploads;
 mod volume_moves;
 mod volumes;

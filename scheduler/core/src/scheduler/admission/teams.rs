@@ -9,6 +9,9 @@ use crate::Name;
 use crate::request::Refusal;
 use crate::teams::{Holdings, add_definitions, is_cleanup, workloads_of};
 
+/// More agents than a cluster has.
+const MANY_AGENTS: usize = 100_000;
+
 impl Admission<'_> {
     /// Refuses edits that take a team further above a limit. So a team above one can still change and shrink.
     pub(crate) fn check_teams(&self, edits: &Edits) -> Result<(), Refusal> {
@@ -21,10 +24,15 @@ impl Admission<'_> {
                     .try_for_each(|it| self.check_team(team, usage, it, edits))?,
                 Ok(None) => {}
                 Err(unknown) => {
-                    let usage = TeamUsage::default();
-                    let (before, after) = self.totals(team, &usage, Holdings::Reservations, edits);
-                    if increases(&before, &after).next().is_some() {
-                        return Err(unknown);
+                    // Only the table has the number of agents, by which a per-agent service counts.
+                    let mut usage = TeamUsage::default();
+                    for agents in [0, MANY_AGENTS] {
+                        usage.agents = agents;
+                        let (before, after) =
+                            self.totals(team, &usage, Holdings::Reservations, edits);
+                        if increases(&before, &after).next().is_some() {
+                            return Err(unknown);
+                        }
                     }
                 }
             }

@@ -57,8 +57,8 @@ impl VolumeMover<'_> {
             .try_for_each(|it| check_out_of_reach(self.store, self.agents, it))?;
         // The restore of a lost volume needs no further space.
         let team = first.owner.name().top_group();
-        if let Some(usage) = self.settings.team_usage(team)?
-            && existing.iter().all(|it| it.copies.is_empty())
+        if existing.iter().all(|it| it.copies.is_empty())
+            && let Some(usage) = self.settings.team_usage(team)?
         {
             let megabytes = import.megabytes.unwrap_or(0) as f64;
             (usage.check(team, Item::Disk, megabytes)).map_err(Refusal::Limit)?;
