@@ -11,6 +11,7 @@ use daemon::{Batch, BatchActor};
 use extensions::images::{Released, Resolved};
 use messages::v1::scheduler::call::UpdateFramework;
 use messages::v1::{AgentId, FrameworkId, InverseOffer, Offer, TaskId, TaskStatus};
+use model::Role;
 use model::claims::ClaimReport;
 use runtime::metrics::{Counter, Gauge};
 use runtime::{Actor, Context, Declaration, ExitReason, Instant, Pid, Timer, local_message};
@@ -29,7 +30,7 @@ use super::effects::ids;
 use super::options::{Auditor, authority, set_roles, url};
 use super::proxies::{Introduced, ListProxies, Proxies, Reported};
 use super::store::{Store, StoreError};
-use super::teams::TeamsChanged;
+use super::teams::{self, AfterTable, TeamsChanged};
 use super::view::View;
 
 /// The name of the actor.
@@ -132,6 +133,20 @@ impl Leader {
         self.batch.feed(context, |env, effects| {
             self.core.handle(input, env, effects)
         });
+    }
+
+    /// Takes a user's request. One that a team's limit may refuse first waits for a new table.
+    fn receive(&mut self, submit: Submit, context: &mut Context<'_, Self>) {
+        let is_limited = matches!(
+            submit.request,
+            Request::Deploy { .. } | Request::Trigger { .. } | Request::Import(_)
+        );
+        let is_team = |role: &Role| model::teams::of_role(role.as_str()).is_some();
+        if is_limited && self.core.roles().iter().any(is_team) {
+            context.send_local(&context.node().pid(teams::NAME), submit);
+        } else {
+            self.submit(submit, context);
+        }
     }
 
     fn submit(
@@ -258,7 +273,11 @@ impl Actor for Leader {
         declaration
             .on_local(
                 "A user's request for a change.",
-                |leader, _, submit: Submit, context| leader.submit(submit, context),
+                |leader, _, submit: Submit, context| leader.receive(submit, context),
+            )
+            .on_local(
+                "Such a request, after the table of teams that it has waited for.",
+                |leader, _, AfterTable(submit), context| leader.submit(submit, context),
             )
             .on_local(
                 "A client's request for a stream of events.",

@@ -17,6 +17,7 @@ use scheduler_core::access::{Client, Rights};
 use scheduler_core::request::{Change, Request};
 use scheduler_core::teams::{AUTHOR, Storage};
 use tokio::sync::oneshot;
+use tokio::time::timeout;
 use tracing::{debug, warn};
 
 use super::candidate::GroupsChanged;
@@ -30,7 +31,10 @@ pub(super) const NAME: &str = "team-usage";
 /// The path of the master's table.
 const PATH: &str = "/master/team-usage";
 
-/// Minimum pause between two requests for the table.
+/// Maximum time for which a user's request waits for a new table. The former one then decides.
+const MAX_REQUEST_DELAY: Duration = Duration::from_secs(3);
+
+/// Minimum pause between two periodic requests for the table.
 const MIN_PAUSE: Duration = Duration::from_secs(2);
 
 /// The pause while a new leader has no master. Teams' deployments wait for its first table.
@@ -49,7 +53,13 @@ const MEASURE_INTERVAL_PER_AGENT: Duration = Duration::from_millis(10);
 /// A new table, for the actors that refuse requests by it.
 pub(super) struct TeamsChanged(pub(super) Arc<UsageTable>);
 
-local_message!(TeamsChanged = "scheduler.TeamsChanged");
+/// A request that has waited for a new table.
+pub(super) struct AfterTable(pub(super) Submit);
+
+local_message!(
+    TeamsChanged = "scheduler.TeamsChanged",
+    AfterTable = "scheduler.AfterTable"
+);
 
 pub(super) struct Teams {
     view: Arc<View>,
@@ -83,6 +93,24 @@ impl Teams {
             master,
             self.authorization.clone(),
         ))
+    }
+
+    /// Passes a request on to the leader after a new table, so that a limit applies as soon as it is set.
+    fn refresh_for(&mut self, submit: Submit, context: &mut Context<'_, Self>) {
+        let cluster = self.cluster(context);
+        let asking = async move {
+            let cluster = cluster?;
+            timeout(MAX_REQUEST_DELAY, cluster.json(PATH))
+                .await
+                .ok()?
+                .ok()
+        };
+        context.run(asking, move |actor, table, context| {
+            if let Some(table) = table {
+                actor.publish(table, context);
+            }
+            context.send_local(&context.node().pid(leader::NAME), AfterTable(submit));
+        });
     }
 
     fn ask_master(&mut self, context: &mut Context<'_, Self>) {
@@ -186,7 +214,7 @@ impl Teams {
             client,
             reply,
         };
-        context.send_local(&context.node().pid(leader::NAME), submit);
+        context.send_local(&context.node().pid(leader::NAME), AfterTable(submit));
         context.run(stored, |_, stored, _| {
             if let Ok(Err(refusal)) = stored.map(|it| it.answer) {
                 warn!(%refusal, "can't stop a writer of a team above its disk limit");
@@ -203,6 +231,10 @@ impl Actor for Teams {
             .on(
                 "The sizes of the volumes and results on an agent.",
                 |actor, from, measured: Measured, _| actor.storage.record(from.address, measured),
+            )
+            .on_local(
+                "A user's request that a limit may refuse.",
+                |actor, _, submit: Submit, context| actor.refresh_for(submit, context),
             )
             .on_local(
                 "The roles of the groups have changed.",

@@ -248,3 +248,25 @@ fn a_group_gets_a_role_with_quota_and_keeps_its_volumes() {
         site.cluster.get("/state")["slaves"][0]["reserved_resources"]["eng/shop"].is_null()
     });
 }
+
+#[test]
+fn a_changed_limit_applies_to_the_next_request() {
+    let mut site = ServiceCluster::start(31_900);
+    site.restart_scheduler_with(&["--group_roles=shop=teams/shop"]);
+    subscribed(&site.scheduler);
+    eventually("the scheduler has the team's limits", || {
+        site.get("/v1/teams").to_string().contains("shop")
+    });
+    for (limit, name, status) in [(1, "a", 403), (1000, "b", 201), (1, "c", 403)] {
+        let quota =
+            json!({"role": "teams/shop", "limits": {"unpreemptible_cpus": {"value": limit}}});
+        let call = json!({"type": "UPDATE_QUOTA", "update_quota": {"quota_configs": [quota]}});
+        assert_eq!(
+            http::post(site.cluster.address, "/api/v1", &call).status,
+            200
+        );
+        let app = json!({"id": format!("shop/{name}"), "cmd": "sleep 600", "cpus": 50});
+        let answer = site.call("POST", "/v2/apps", &app);
+        assert_eq!(answer.status, status, "{name}: {}", answer.text());
+    }
+}
