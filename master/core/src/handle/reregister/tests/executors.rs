@@ -205,3 +205,41 @@ fn is_given_up(words: &str) {
     assert_eq!(freed(&say(&mut world, &agent, &framework, (status, 2))), []);
     world.check_books();
 }
+
+/// Ends a crossed launch with these words of the agent, which says no more about the task or its executor. Returns
+/// the number of executors that the master has afterwards.
+fn executors_after(words: &str) -> usize {
+    let (mut world, agent, framework) = crossed_launch();
+    let status = v1::TaskStatus {
+        reason: Some(Reason::ExecutorTerminated.into()),
+        message: Some(words.to_owned()),
+        ..lost("t")
+    };
+    say(&mut world, &agent, &framework, (status, 1));
+    world.acknowledge(&framework, &agent, &"t".into(), 1);
+    world.check_books();
+    let frameworks = world.master.snapshot().frameworks;
+    frameworks.get(&framework).unwrap().executors().len()
+}
+
+/// A known failure: see tests/sim/known-failures.json.
+#[test]
+#[should_panic(expected = "the master keeps the executor of a refused launch")]
+fn an_executor_is_removed_if_its_only_launch_was_refused() {
+    let executors = executors_after("Master wants to launch executor, but one already exists");
+    assert_eq!(
+        executors, 0,
+        "the master keeps the executor of a refused launch"
+    );
+}
+
+/// A known failure: see tests/sim/known-failures.json.
+#[test]
+#[should_panic(expected = "the master keeps the executor of a lost launch that was killed")]
+fn an_executor_is_removed_if_its_only_launch_was_lost_and_killed() {
+    let executors = executors_after("Cannot find executor");
+    assert_eq!(
+        executors, 0,
+        "the master keeps the executor of a lost launch that was killed"
+    );
+}
