@@ -34,6 +34,8 @@ pub enum Event {
     InverseOffered(usize, OfferId),
     /// An agent made the folder of a volume.
     VolumeMade(usize, String),
+    /// An agent's disk failed to make the folder of a volume.
+    VolumeFailed(usize),
     /// An agent deleted the folder of a volume.
     VolumeDeleted(usize, String),
     /// No more faults will be injected.

@@ -148,11 +148,16 @@ impl Disk for Volumes {
 
     fn create_volumes(&self, folders: Vec<VolumeFolder>) -> Answer<()> {
         let is_new = folders.iter().all(|it| !self.folders().contains(&it.path));
-        self.change_each(folders, is_new, |disk, path| {
+        let made = self.change_each(folders, is_new, |disk, path| {
             let event = Event::VolumeMade(disk.agent, id(&path));
             if disk.folders().insert(path) {
                 disk.observer.note(event);
             }
+        });
+        let disk = self.clone();
+        Box::pin(async move {
+            made.await
+                .inspect_err(|_| disk.observer.note(Event::VolumeFailed(disk.agent)))
         })
     }
 

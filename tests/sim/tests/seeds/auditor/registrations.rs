@@ -1,7 +1,8 @@
 //! Checks that an agent does not register again and again without a cause.
 //!
 //! Causes are faults, operations that fail, and a master that sees the agent as disconnected. Repeated
-//! attempts count as one registration.
+//! attempts count as one registration. An agent doesn't report operations that it has received under a former ID, so
+//! their failures are taken from its disk.
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,6 +18,7 @@ use runtime::{Mail, Pid};
 
 use super::{Findings, Invariant};
 use crate::events::Event;
+use crate::faults;
 use crate::seams::Tap;
 
 /// Maximum number of registrations for one cause: its own, and one if a message of that is lost or
@@ -34,6 +36,8 @@ pub struct Registrations {
     /// Agents whose present registration is one too many, unless an operation has failed. An agent can report that only
     /// once it is registered again.
     suspects: BTreeSet<Pid>,
+    /// The pid of the agent on each host.
+    pids: BTreeMap<String, Pid>,
 }
 
 impl Registrations {
@@ -75,8 +79,16 @@ impl Invariant for Registrations {
     const NAME: &'static str = "registrations";
 
     fn event(&mut self, _: Duration, event: &Event, _: &mut Findings) {
-        if let Event::Fault(_) | Event::Healed | Event::Started(_) | Event::Ended(..) = event {
-            self.counts.clear();
+        match event {
+            Event::Fault(_) | Event::Healed | Event::Started(_) | Event::Ended(..) => {
+                self.counts.clear();
+            }
+            Event::VolumeFailed(agent) => {
+                if let Some(pid) = self.pids.get(&faults::agent(*agent)) {
+                    self.counts.remove(pid);
+                }
+            }
+            _ => {}
         }
     }
 
@@ -97,6 +109,12 @@ impl Invariant for Registrations {
     }
 
     fn snapshot(&mut self, _: Duration, snapshot: &Snapshot, _: &mut Findings) {
+        for agent in snapshot.agents.registered().values() {
+            if self.pids.get(agent.hostname()) != Some(agent.pid()) {
+                let host = agent.hostname().to_owned();
+                self.pids.insert(host, agent.pid().clone());
+            }
+        }
         self.counts.retain(|pid, _| {
             let mut agents = snapshot.agents.registered().values();
             agents.any(|it| it.pid() == pid && it.is_connected())
@@ -126,4 +144,21 @@ fn a_failed_operation_explains_the_registration_before_its_report() {
         [Some(&failed); 4].map(is_excess),
         [false, false, false, true]
     );
+}
+
+#[test]
+fn a_failing_disk_explains_the_registrations_of_its_own_agent() {
+    let agent: Pid = "slave(1)@127.0.0.1:5051".parse().unwrap();
+    let has_excess = |failing: usize| {
+        let mut registrations = Registrations::default();
+        registrations.pids.insert(faults::agent(0), agent.clone());
+        (0..5).any(|_| {
+            let failure = Event::VolumeFailed(failing);
+            registrations.event(Duration::ZERO, &failure, &mut Findings::default());
+            registrations.is_excess(&agent, &ReregisterSlaveMessage::default())
+                || registrations.is_excess(&agent, &UpdateSlaveMessage::default())
+        })
+    };
+    assert!(!has_excess(0));
+    assert!(has_excess(1));
 }
