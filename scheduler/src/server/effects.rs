@@ -103,7 +103,12 @@ impl Leader {
                     .driver
                     .reconcile(tasks.into_iter().map(ids).collect())?
             }
-            Effect::Acknowledge(status) => _ = self.driver.acknowledge(&status)?,
+            Effect::Acknowledge(status) => {
+                let call = self.driver.acknowledge(&status)?;
+                if status.state() == TaskState::TaskRunning {
+                    self.acknowledging.insert(call, (&status.task_id).into());
+                }
+            }
             Effect::Route(routing) => self.proxies.route(&routing, context),
             Effect::UpdateNetworks(agent, update) => {
                 let actor = Pid::new(group_network::ACTOR, agent);

@@ -2,10 +2,11 @@
 //! a batch it stores what has changed, and only then acts (`effects.rs`).
 
 use std::collections::BTreeMap;
+use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::scheduler_driver::{Refusal, SchedulerActor, SchedulerDriver};
+use actors::scheduler_driver::{CallId, Refusal, SchedulerActor, SchedulerDriver};
 use client::http_client::Authorization;
 use daemon::{Batch, BatchActor};
 use extensions::images::{Released, Resolved};
@@ -74,6 +75,8 @@ pub(super) struct Leader {
     /// Whether the master has yet to hear of the core's roles.
     has_new_roles: bool,
     pub(super) driver: SchedulerDriver,
+    /// The unanswered calls that acknowledge a `TASK_RUNNING`, with their tasks.
+    pub(super) acknowledging: BTreeMap<CallId, model::TaskId>,
     /// The credentials for the master's operator API.
     pub(super) authorization: Option<Authorization>,
     /// The requests that wait for their answers, by their numbers.
@@ -116,6 +119,7 @@ impl Leader {
             has_rivals: false,
             has_new_roles: false,
             authorization: options.login.authorization.clone(),
+            acknowledging: BTreeMap::new(),
             replies: BTreeMap::new(),
             requests: 0,
             event_streams: EventStreams::new(context.metrics()),
@@ -448,6 +452,10 @@ impl SchedulerActor for Leader {
         }
         self.announce_roles();
         self.feed(Input::Subscribed(id.into()), context);
+        // The calls of an earlier session get no answers, although they may have arrived.
+        for task in mem::take(&mut self.acknowledging).into_values() {
+            self.feed(Input::Acknowledged(task), context);
+        }
     }
 
     fn tasks(&self) -> Vec<(TaskId, Option<AgentId>)> {
@@ -469,6 +477,15 @@ impl SchedulerActor for Leader {
 
     fn update(&mut self, status: TaskStatus, context: &mut Context<'_, Self>) {
         self.feed(Input::Update(Box::new(status)), context);
+    }
+
+    fn answered(&mut self, call: CallId, status: u16, text: &str, context: &mut Context<'_, Self>) {
+        if !(200..300).contains(&status) {
+            warn!(status, text, "the master refuses a call");
+        }
+        if let Some(task) = self.acknowledging.remove(&call) {
+            self.feed(Input::Acknowledged(task), context);
+        }
     }
 
     fn claims_reported(&mut self, report: ClaimReport, context: &mut Context<'_, Self>) {

@@ -35,8 +35,8 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::state::{
-    Delay, Deployment, DeploymentId, Failure, FormerPort, Gates, Instance, Owner, Restored,
-    Revision, Runs, Secret, Stage, State, Uptime, Volume, VolumeName, Workload,
+    Acknowledgement, Delay, Deployment, DeploymentId, Failure, FormerPort, Gates, Instance, Owner,
+    Restored, Revision, Runs, Secret, Stage, State, Uptime, Volume, VolumeName, Workload,
 };
 use crate::{InstanceId, Name, Timestamp, Version};
 
@@ -347,9 +347,10 @@ fn workload_changes(
     }
 }
 
-/// Returns an instance without the details that each health check changes.
+/// Returns an instance without the details that are not worth a write, such as those that each health check changes.
 fn durable(instance: &Instance) -> Instance {
     let mut instance = instance.clone();
+    instance.acknowledgement = Acknowledgement::Untracked;
     for health in &mut instance.health {
         health.failures = 0;
         health.last_success = None;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::Timestamp;
 use crate::plan::runs::MAX_RESUME_DELAY;
 use crate::spec::Trigger;
-use crate::state::{Instance, Stage, Workload};
+use crate::state::{Acknowledgement, Instance, Stage, Workload};
 
 /// The least difference between the two clocks that is a step, and not a drift.
 const MIN_STEP: Duration = Duration::from_secs(1);
@@ -118,6 +118,9 @@ pub(crate) fn shift_workload(workload: &mut Workload, step: ClockStep) {
 
 fn shift_instance(instance: &mut Instance, handover: Duration, step: ClockStep) {
     step.move_deadline(&mut instance.kill_at, handover);
+    if let Acknowledgement::Delivered(time) = &mut instance.acknowledgement {
+        step.move_past(time);
+    }
     let health = instance.health.iter_mut();
     let checks = health.flat_map(|it| [&mut it.first_success, &mut it.last_failure]);
     let optional = checks.chain([&mut instance.started, &mut instance.unreachable_since]);

@@ -72,6 +72,7 @@ impl Scheduler {
                     turn.effects.push(Effect::Acknowledge(status));
                 }
             }
+            Input::Acknowledged(task) => updates::acknowledged(store, task, turn.now),
             Input::Agents(None) => agents.record_unanswered(turn.now),
             Input::Agents(list @ Some(_)) => self.dispatch_agent_list(list, turn),
             Input::AgentsRefused => self.dispatch_agent_list(None, turn),

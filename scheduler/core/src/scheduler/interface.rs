@@ -42,6 +42,8 @@ pub enum Input {
     InverseOffers(Vec<InverseOffer>),
     /// The status of a task.
     Update(Box<TaskStatus>),
+    /// The master has answered the [`Effect::Acknowledge`] of this task's `TASK_RUNNING`, or that session has ended.
+    Acknowledged(TaskId),
     /// The result of [`Effect::ListAgents`]. `None` if the master has not answered. Agents that have not
     /// returned to a new master yet are listed as inactive.
     Agents(Option<Vec<get_agents::Agent>>),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Goal, Instance, Phase, Workload};
+use super::{Acknowledgement, Goal, Instance, Phase, Workload};
 use crate::Timestamp;
 
 /// The instances that a service should have, and those that it has.
@@ -39,8 +39,14 @@ impl Workload {
         // An old instance has nothing to prove: it must not be stopped for being young.
         let mut wanted = [&self.current].into_iter().chain(self.target());
         let own = wanted.find(|it| it.config == instance.config && instance.ready.is_empty());
-        let service = own.and_then(|it| it.spec.service());
-        Some(service.map_or(started, |it| started + it.rollout.min_uptime))
+        let Some(service) = own.and_then(|it| it.spec.service()) else {
+            return Some(started);
+        };
+        match instance.acknowledgement {
+            Acknowledgement::Untracked => Some(started + service.rollout.min_uptime),
+            Acknowledgement::Pending(_) => None,
+            Acknowledgement::Delivered(time) => Some(time + service.rollout.min_uptime),
+        }
     }
 }
 

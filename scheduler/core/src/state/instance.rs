@@ -60,6 +60,9 @@ pub struct Instance {
     pub staged: Timestamp,
     /// Time when it began to run.
     pub started: Option<Timestamp>,
+    /// Whether its agent may report what has followed its start. Only this leader knows that.
+    #[serde(skip)]
+    pub acknowledgement: Acknowledgement,
     /// Time when its agent became unreachable, while it is.
     pub unreachable_since: Option<Timestamp>,
     /// The results of each health check of its version.
@@ -72,6 +75,19 @@ pub struct Instance {
     /// ended, it names the container that caused the end.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub containers: Vec<ContainerTask>,
+}
+
+/// The acknowledgement of a task's `TASK_RUNNING`. Until an agent has it, the agent holds back the task's later updates,
+/// also that of a crash.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum Acknowledgement {
+    /// The instance has no `min_uptime` to reach, or this leader has not seen its start.
+    #[default]
+    Untracked,
+    /// That for this task waits behind other calls to the master.
+    Pending(TaskId),
+    /// The master has had it since this time.
+    Delivered(Timestamp),
 }
 
 /// The task of a pod's container.

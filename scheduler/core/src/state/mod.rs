@@ -35,7 +35,7 @@ pub use deployment::{Action, ActionKind, Deployment, Outcome};
 pub use finished::FinishedInstance;
 pub use gates::{Gates, ImageGate};
 pub use image::{ExposedPort, ImageDeclarations};
-pub use instance::{Agent, ContainerTask, Goal, Health, Instance, Phase};
+pub use instance::{Acknowledgement, Agent, ContainerTask, Goal, Health, Instance, Phase};
 pub(crate) use network::Contents;
 pub use network::{GroupNetwork, NetworkFault, NetworkSupport};
 pub use restored::{Restored, UnknownVolume};

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use messages::v1::TaskState;
+use model::TaskId;
 
 use super::ends::TaskEnd;
 use super::{health, images, pods, probes, restore, volume_mounts};
@@ -12,7 +13,7 @@ use crate::scheduler::parts::{Agents, Failures, Session, Store};
 use crate::scheduler::update::{LaunchStage, Update};
 use crate::scheduler::{Effect, TaskRef, Turn};
 use crate::spec::{Restart, Service};
-use crate::state::{Goal, Instance, Phase};
+use crate::state::{Acknowledgement, Goal, Instance, Phase};
 
 /// Time after an outage in which an agent repeats the updates that were not acknowledged.
 const RESEND_TIME: Duration = Duration::from_secs(60);
@@ -104,6 +105,15 @@ pub(crate) fn received(
     if new.started != old.started {
         probes::start(&mut turn.timers, &new, turn.now);
         failures.started(&new.agent.id);
+        let has_checks = !new.health.is_empty() || !new.ready.is_empty();
+        let min_uptime = spec.service().map(|service| service.rollout.min_uptime);
+        if update.state == TaskState::TaskRunning
+            && update.uuid.is_some()
+            && !has_checks
+            && min_uptime > Some(Duration::ZERO)
+        {
+            new.acknowledgement = Acknowledgement::Pending(update.task_id.clone());
+        }
     }
     if new != *old {
         let new = store.put_instance(&workload.name, new);
@@ -114,6 +124,17 @@ pub(crate) fn received(
     }
     if let Some(result) = check.and_then(|index| health::read_update(store, index, update)) {
         health::record(store, session, &update.task_id, result, turn);
+    }
+}
+
+/// Starts an instance's `min_uptime`, now that nothing holds back the news of its crash.
+pub(crate) fn acknowledged(store: &mut Store, task: TaskId, now: Timestamp) {
+    if let Some((workload, instance)) = store.find_task(&task)
+        && instance.acknowledgement == Acknowledgement::Pending(task)
+    {
+        store.edit_instance(&workload.name, &instance.id, |instance| {
+            instance.acknowledgement = Acknowledgement::Delivered(now);
+        });
     }
 }
 
