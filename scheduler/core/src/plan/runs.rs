@@ -44,7 +44,7 @@ pub(super) fn plan(workload: &Workload, job: &Job, situation: &Situation<'_>) ->
         usize::from(attempted.is_empty())
     };
     for run in runs.active.iter().take(allowed) {
-        if !attempted.contains(&run.number) && plan.has_come(run.not_before, now) {
+        if !attempted.contains(&run.number) && plan.is_due(run, job, situation) {
             match (&situation.wait, holder) {
                 (Some(Wait::For(used)), _) => {
                     plan.obstacle = Some(Obstacle::Dependency(used.clone()))
@@ -95,6 +95,21 @@ pub(crate) fn progress_of_run(job: &Workload, number: u64) -> Progress {
 }
 
 impl Plan {
+    /// Returns whether a run's next attempt may start. The delay before a retry leaves out outages, because a new leader
+    /// can't tell an outage from a former leader whose clock was behind.
+    fn is_due(&mut self, run: &Run, job: &Job, situation: &Situation<'_>) -> bool {
+        let has_come = self.has_come(run.not_before, situation.now);
+        if run.failures == 0 || run.interruptions > 0 {
+            return has_come;
+        }
+        let failed = run.not_before - job.retry_delay;
+        let has_waited = self.has_timed_out(failed, job.retry_delay, situation);
+        if has_come && !has_waited {
+            self.obstacle = Some(Obstacle::RetryDelay);
+        }
+        has_come && has_waited
+    }
+
     /// Decides about an attempt whose agent is being emptied or is unreachable.
     fn review_attempt(&mut self, job: &Workload, attempt: &Instance, situation: &Situation<'_>) {
         let Some(since) = attempt.unreachable_since else {

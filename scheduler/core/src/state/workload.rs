@@ -150,6 +150,8 @@ pub enum Obstacle {
     /// The agent on this host has not confirmed the latest list of the private network, or its tunnel to the listed
     /// instances is not up.
     NetworkBehind(String),
+    /// The time of a job's retry has come, but an outage of the scheduler has paused its delay.
+    RetryDelay,
     /// Most instances fail their health checks, so they are replaced one at a time.
     MostFailing,
     /// This task was launched after the export from which the state was restored.

@@ -31,6 +31,7 @@ mod registry;
 mod resolved_images;
 mod restored;
 mod resuming;
+mod retries;
 mod rollouts;
 mod routers;
 mod seeds;

@@ -235,6 +235,7 @@ pub(super) fn obstacle_summary(obstacle: &Obstacle) -> String {
         Obstacle::VolumeBusy(name) => format!("waiting for a task of {name} to leave its volume"),
         Obstacle::Ending(host) => format!("waiting for its task on {host} to end"),
         Obstacle::NetworkBehind(host) => format!("waiting until {host} reaches it in the network"),
+        Obstacle::RetryDelay => "an outage of the scheduler has paused its retry delay".to_owned(),
         Obstacle::MostFailing => "most instances fail, so one is replaced at a time".to_owned(),
         Obstacle::UnknownTask(_) => "has tasks that the restored state doesn't know".to_owned(),
         Obstacle::UnknownVolume(_) => {
