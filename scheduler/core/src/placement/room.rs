@@ -189,6 +189,21 @@ impl Room {
         Ok(own + &further)
     }
 
+    /// Takes what a task needs, so that no other task gets it. Returns `None` if it doesn't fit, or would create volumes.
+    pub(crate) fn set_aside(&mut self, spec: &Spec, env: &mut Env<'_>) -> Option<Resources> {
+        if spec.task.has_persistent_volumes() {
+            return None;
+        }
+        let before = self.free.clone();
+        self.take(spec, &BTreeMap::new(), env).ok()?;
+        Some(before - &self.free)
+    }
+
+    /// Undoes [`Self::set_aside`].
+    pub(crate) fn put_back(&mut self, resources: &Resources) {
+        self.free += resources;
+    }
+
     /// Returns whether the rest of the offer is enough for a task without volumes of its own.
     pub(crate) fn fits(&self, task: &Task) -> bool {
         shortage(task, &self.free).is_none()

@@ -9,9 +9,9 @@
 use model::AgentId;
 
 use super::parts::{LaunchQueue, PlanQueue, Ports, Store};
-use crate::Name;
 use crate::proxy::PublishedPort;
 use crate::state::{Instance, Phase, Stage, Workload};
+use crate::{InstanceId, Name};
 
 /// A fact that has changed.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,8 +22,8 @@ pub(crate) enum Changed {
     Progress(Name),
     /// The port numbers that a service gives its users.
     UsedPorts(Name),
-    /// A task of this workload has ended.
-    TaskEnded(Name),
+    /// The task of this workload's instance has ended on this agent.
+    TaskEnded(Name, InstanceId, AgentId),
     /// A task with this `host:port` was launched or stopped.
     Address(String),
     /// The definition of any workload or group.
@@ -50,7 +50,7 @@ pub(crate) enum Changed {
     Failures,
     DrainBegan(AgentId),
     DrainEnded(AgentId),
-    /// A discarded copy has to be found in an offer, or a move needs room.
+    /// A copy has to be found in an offer, or a move needs room.
     VolumesNeedOffers,
     /// A volume of this group, or one of its consumers.
     GroupVolumes(Name),
@@ -85,7 +85,7 @@ impl Changed {
             }
             Self::UsedPorts(name) => queue.add(store.users_of(name)),
             // A former port closes with the last task that was given its number.
-            Self::TaskEnded(name) => {
+            Self::TaskEnded(name, ..) => {
                 let used = store.used_by(name).filter_map(|it| store.workload(it));
                 let with_former_ports = used.filter(|it| !it.former_ports.is_empty());
                 queue.add(with_former_ports.map(|it| &it.name));
@@ -139,7 +139,7 @@ impl Changed {
                 (queue.iter()).any(|(_, it)| it.revision.spec.task.has_persistent_volumes())
             }
             // The workload's constraints may now allow the task's agent.
-            Self::TaskEnded(name) => queue.contains(name),
+            Self::TaskEnded(name, ..) => queue.contains(name),
             // The agent for which a launch has held out may now be full or away.
             Self::AgentListDiffers => queue.iter().any(|(_, it)| it.spread_wait.has_begun()),
             // A task starts only where the proxy listens on the ports that it uses.

@@ -111,8 +111,12 @@ impl Scheduler {
             if changed.revives_offers(&self.launch_queue, &self.store, &self.ports) {
                 self.launch_queue.revive();
             }
-            if let Changed::Address(address) = changed {
-                self.ports.stop_keeping(address);
+            match changed {
+                Changed::Address(address) => self.ports.stop_keeping(address),
+                Changed::TaskEnded(name, _, agent) => {
+                    self.launch_queue.keep_place(&self.store, name, agent)
+                }
+                _ => {}
             }
         }
     }

@@ -18,6 +18,7 @@ mod images;
 mod jobs;
 mod known_failures;
 mod network_lists;
+mod kept_places;
 mod min_uptime;
 mod networks;
 mod on_deploy;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use messages::v1::Offer;
-use model::{AgentId, Role};
+use model::{AgentId, Resources, Role};
 
 use super::launches::Relaunch;
 use super::{Launcher, drains, proxies};
@@ -35,6 +35,10 @@ struct RoleOffers<'a> {
     candidates: Candidates,
     /// The index of each agent's room.
     by_agent: BTreeMap<AgentId, usize>,
+    /// The places that are set aside for each service, with the indexes of their rooms.
+    kept: BTreeMap<Name, Vec<(usize, Resources)>>,
+    /// The indexes of the rooms in which any place was set aside.
+    reduced: BTreeSet<usize>,
     agents: &'a Agents,
 }
 
@@ -74,12 +78,28 @@ pub(crate) fn place(
         let offers = by_role.entry(room.role.clone());
         offers.or_insert_with(|| RoleOffers::new(agents)).add(room);
     }
+    for (name, places) in queue.places() {
+        if let Some(offers) = by_role.get_mut(&launcher.settings.role_of(launcher.store, name))
+            && let Some(workload) = launcher.store.workload(name)
+        {
+            offers.set_aside(workload, places, turn);
+        }
+    }
     for name in queue.by_urgency(launcher.store) {
         if let Some(offers) = by_role.get_mut(&launcher.settings.role_of(launcher.store, &name))
             && let Some(workload) = launcher.store.workloads.get(&name).cloned()
             && let Some(demand) = queue.get_mut(&name)
         {
+            let offered = offers.put_back(&name);
             offers.place(launcher, failures, &workload, demand, turn);
+            if !demand.launches.is_empty() && demand.spread_wait.is_running(turn.now) {
+                offers.set_aside(&workload, &offered, turn);
+            } else {
+                // The service has used these places, or has no use for them.
+                queue.edit_places(&name, |places| {
+                    places.retain(|agent| !offered.contains(agent))
+                });
+            }
         }
     }
     let mut unused = Vec::new();
@@ -111,6 +131,8 @@ impl<'a> RoleOffers<'a> {
             rooms: Vec::new(),
             candidates: Candidates::new(Vec::new()),
             by_agent: BTreeMap::new(),
+            kept: BTreeMap::new(),
+            reduced: BTreeSet::new(),
             agents,
         }
     }
@@ -120,6 +142,30 @@ impl<'a> RoleOffers<'a> {
             .insert(room.agent.id.clone(), self.rooms.len());
         self.candidates.add(Arc::clone(&room.agent));
         self.rooms.push(room);
+    }
+
+    /// Keeps the room of one instance of a service on each of these agents from other workloads.
+    fn set_aside(&mut self, service: &Workload, agents: &[AgentId], turn: &mut Turn<'_, '_>) {
+        let kept = agents.iter().filter_map(|agent| {
+            let index = *self.by_agent.get(agent)?;
+            let room = self.rooms.get_mut(index)?;
+            let resources = room.set_aside(&service.serving().spec, turn.env)?;
+            self.reduced.insert(index);
+            Some((index, resources))
+        });
+        self.kept.insert(service.name.clone(), kept.collect());
+    }
+
+    /// Frees the room that was set aside for a service. Returns its agents.
+    fn put_back(&mut self, name: &Name) -> Vec<AgentId> {
+        let mut agents = Vec::new();
+        for (index, resources) in self.kept.remove(name).unwrap_or_default() {
+            if let Some(room) = self.rooms.get_mut(index) {
+                room.put_back(&resources);
+                agents.push(room.agent.id.clone());
+            }
+        }
+        agents
     }
 
     /// Places a workload's launches, and leaves the rest in `demand`.
@@ -247,7 +293,8 @@ impl<'a> RoleOffers<'a> {
         // `None` means that the agent has no offer in this batch.
         let is_quota_limited = |known: &KnownAgent| {
             let index = self.by_agent.get(&known.agent.id)?;
-            Some(!used.borrow().contains(index) && !rooms.borrow().get(*index)?.fits(task))
+            let is_whole = !used.borrow().contains(index) && !self.reduced.contains(index);
+            Some(is_whole && !rooms.borrow().get(*index)?.fits(task))
         };
         // An agent may confirm that it can have private networks only after it has made its offer.
         let may_offer_more = |known: &&KnownAgent| {

@@ -1,6 +1,6 @@
 //! Runs a proxy on each agent while any port is published. The proxy is a service that the scheduler defines itself.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::definitions;
@@ -129,6 +129,6 @@ pub(crate) fn reserve_during_backoff(
     let served: BTreeSet<_> = proxy.tasks().map(|it| &it.agent.id).collect();
     for room in rooms.iter_mut().filter(|it| !served.contains(&it.agent.id)) {
         // An offer that is too small has nothing to keep.
-        let _ = room.take(proxy.spec(), &BTreeMap::new(), turn.env);
+        room.set_aside(proxy.spec(), turn.env);
     }
 }

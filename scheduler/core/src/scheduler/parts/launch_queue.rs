@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::Role;
+use model::{AgentId, Role};
 
 use crate::plan::{Launch, Plan};
 use crate::scheduler::{ClockStep, Effect};
@@ -26,6 +26,9 @@ pub(crate) const REVIVE_DELAY: Duration = Duration::from_secs(2);
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct LaunchQueue {
     demands: BTreeMap<Name, Demand>,
+    /// The agents on which a service's instances have ended, while their replacements wait. The master keeps that room
+    /// from other frameworks, but offers it for any launch of this one.
+    places: BTreeMap<Name, Vec<AgentId>>,
     /// The latest request to the master: whether to make offers, and which roles to leave out. `None` if it must be repeated.
     requested: Option<(bool, BTreeSet<Role>)>,
 }
@@ -50,6 +53,9 @@ impl LaunchQueue {
     /// Replaces a workload's launches by those of its new plan. A further launch revives offers.
     pub(crate) fn set(&mut self, name: &Name, plan: &Plan) {
         let before = self.demands.remove(name);
+        self.edit_places(name, |places| {
+            places.drain(..places.len().saturating_sub(count_new(&plan.launch)));
+        });
         let is_due = !plan.launch.is_empty() && !plan.is_delayed;
         let Some(revision) = plan.revision.as_ref().filter(|_| is_due) else {
             return;
@@ -64,6 +70,36 @@ impl LaunchQueue {
             spread_wait: before.map(|it| it.spread_wait).unwrap_or_default(),
         };
         self.demands.insert(name.clone(), demand);
+    }
+
+    /// Keeps the room of an ended task for its service. An instance with volumes has a reservation instead.
+    pub(crate) fn keep_place(&mut self, state: &State, name: Name, agent: AgentId) {
+        let spec = state
+            .workload(&name)
+            .map(|workload| &workload.serving().spec);
+        if spec.is_some_and(|spec| spec.service().is_some() && !spec.task.has_persistent_volumes())
+        {
+            self.places.entry(name).or_default().push(agent);
+        }
+    }
+
+    pub(crate) fn places(&self) -> &BTreeMap<Name, Vec<AgentId>> {
+        &self.places
+    }
+
+    /// Gives up some of a service's places. Revives offers if other workloads wait, since those may have declined the room.
+    pub(crate) fn edit_places(&mut self, name: &Name, change: impl FnOnce(&mut Vec<AgentId>)) {
+        let Some(places) = self.places.get_mut(name) else {
+            return;
+        };
+        let before = places.len();
+        change(places);
+        if places.len() < before && self.demands.keys().any(|other| other != name) {
+            self.requested = None;
+        }
+        if places.is_empty() {
+            self.places.remove(name);
+        }
     }
 
     pub(crate) fn contains(&self, name: &Name) -> bool {
@@ -126,7 +162,6 @@ impl LaunchQueue {
 impl Demand {
     /// Returns whether all of `launches` are waiting already.
     fn includes(&self, launches: &[Launch]) -> bool {
-        let count_new = |all: &[Launch]| all.iter().filter(|it| **it == Launch::New).count();
         let known: BTreeSet<_> = self.launches.iter().collect();
         count_new(launches) <= count_new(&self.launches)
             && launches.iter().all(|it| known.contains(it))
@@ -136,6 +171,11 @@ impl Demand {
 impl SpreadWait {
     pub(crate) fn has_begun(self) -> bool {
         self.since.is_some()
+    }
+
+    /// Returns whether the wait has begun, and has not timed out.
+    pub(crate) fn is_running(self, now: Timestamp) -> bool {
+        (self.since).is_some_and(|since| now.since(since) < self.timeout())
     }
 
     /// Returns whether the launches may still wait. A wait that has timed out long ago begins anew.
@@ -162,4 +202,9 @@ impl SpreadWait {
             SPREAD_TIMEOUT
         }
     }
+}
+
+fn count_new(launches: &[Launch]) -> usize {
+    let new = launches.iter().filter(|launch| **launch == Launch::New);
+    new.count()
 }

@@ -203,7 +203,9 @@ impl Store {
     fn unindex_tasks(&mut self, name: &Name, instance: &Instance) {
         for id in instance.task_ids() {
             if self.tasks.remove(id).is_some() {
-                self.changes.insert(Changed::TaskEnded(name.clone()));
+                let agent = instance.agent.id.clone();
+                let ended = Changed::TaskEnded(name.clone(), instance.id.clone(), agent);
+                self.changes.insert(ended);
             }
         }
     }
