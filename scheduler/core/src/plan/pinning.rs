@@ -28,7 +28,9 @@ impl Pinning<'_> {
     pub(super) fn admit(&self, workload: &Workload, plan: &mut Plan) -> Option<Obstacle> {
         release_placeholders(workload, plan);
         if plan.launch.is_empty() {
-            return None;
+            // An outdated instance stays until its successor can get the volumes.
+            let is_outdated = |task: &Instance| task.config != workload.serving().config;
+            return (self.absence.clone()).filter(|_| workload.tasks().any(is_outdated));
         }
         if self.hold.is_some() {
             plan.launch.clear();

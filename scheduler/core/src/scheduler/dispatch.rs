@@ -250,6 +250,7 @@ impl Scheduler {
             store: &mut self.store,
             settings: &self.settings,
             ports: &self.ports,
+            agents: &self.agents,
         }
     }
 
@@ -258,6 +259,7 @@ impl Scheduler {
             store: &mut self.store,
             settings: &self.settings,
             ports: &self.ports,
+            agents: &self.agents,
         };
         deployer.review_images(&self.agents, &mut self.images, turn);
     }

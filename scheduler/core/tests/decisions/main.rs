@@ -19,6 +19,7 @@ mod jobs;
 mod known_failures;
 mod network_lists;
 mod kept_places;
+mod lost_volumes;
 mod min_uptime;
 mod networks;
 mod on_deploy;

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Admission, Edits, invalid};
 use crate::request::Refusal;
 use crate::spec::{Problem, Task};
-use crate::state::connected_parts;
+use crate::state::{Obstacle, connected_parts};
 use crate::{Name, shell_word};
 
 const KEY: &str = "volumes";
@@ -106,7 +106,8 @@ impl Admission<'_> {
         Ok(())
     }
 
-    /// Refuses a further volume for a workload, if that would connect data on different agents.
+    /// Refuses a further volume for a workload, if that would connect data on different agents. A copy that is out of
+    /// reach can't be moved, so it doesn't count. The workload then waits for it, and its status names the ways on.
     fn check_agents(&self, consumers: &Consumers<'_>, edits: &Edits) -> Result<(), Refusal> {
         let links: Vec<_> = consumers
             .iter()
@@ -127,14 +128,19 @@ impl Admission<'_> {
             let volumes = part.iter().flat_map(|(name, task)| {
                 (self.store.volumes_for(name, task)).chain(self.store.own_volumes(name))
             });
-            let mut copies = volumes.filter_map(|it| Some((&it.name, self.store.pinning(it)?)));
+            let copies = volumes.filter_map(|it| Some((&it.name, self.store.pinning(it)?)));
+            let mut copies = copies.filter(|(_, copy)| {
+                let obstacle = self.agents.volume_obstacle(copy);
+                matches!(obstacle, None | Some(Obstacle::AgentDeactivated(_)))
+            });
             if let Some((first, one)) = copies.next()
                 && let Some((second, other)) = copies.find(|it| it.1.agent.id != one.agent.id)
             {
                 let (here, there) = (&one.agent.host, &other.agent.host);
                 let message = format!(
                     "it would connect {first} on {here} with {second} on {there}, but volumes that are used \
-                     together must be on one agent. First run `mesos volumes move {} {here}`",
+                     together must be on one agent. First run `mesos volumes move {} {here}`. If one of these \
+                     machines is lost, `mesos volumes import` or `mesos volumes destroy` replaces its volume",
                     shell_word(&second.to_string())
                 );
                 return Err(invalid(name, KEY, message));

@@ -18,7 +18,7 @@ mod uploads;
 
 use std::time::Duration;
 
-use super::parts::{Ports, Settings, Store};
+use super::parts::{Agents, Ports, Settings, Store};
 use crate::request::{Change, Refusal};
 use crate::spec::{Problem, Service};
 use crate::state::{Group, Stage, Workload};
@@ -35,6 +35,7 @@ pub(crate) struct Admission<'a> {
     pub(crate) store: &'a Store,
     pub(crate) settings: &'a Settings,
     pub(crate) ports: &'a Ports,
+    pub(crate) agents: &'a Agents,
 }
 
 impl Admission<'_> {

@@ -7,7 +7,7 @@ use crate::event::Event;
 use crate::request::{Accepted, Answer, Change, Refusal};
 use crate::scheduler::Turn;
 use crate::scheduler::admission::{Admission, Edits};
-use crate::scheduler::parts::{Ports, Settings, Store};
+use crate::scheduler::parts::{Agents, Ports, Settings, Store};
 use crate::state::{Action, Deployment, Outcome, Stage, Workload};
 use crate::{DeploymentId, Name};
 
@@ -16,6 +16,7 @@ pub(crate) struct Deployer<'a> {
     pub(crate) store: &'a mut Store,
     pub(crate) settings: &'a Settings,
     pub(crate) ports: &'a Ports,
+    pub(crate) agents: &'a Agents,
 }
 
 impl Deployer<'_> {
@@ -115,6 +116,7 @@ impl Deployer<'_> {
             store: self.store,
             settings: self.settings,
             ports: self.ports,
+            agents: self.agents,
         }
     }
 }

@@ -129,8 +129,8 @@ impl Pinning<'_> {
                 "its volumes are on {one} and on {other}. `mesos volumes move` brings them together"
             ))),
             Some(_) => Some(Successor::Uncertain),
-            None if !is_new_there => None,
             None if self.absence.is_some() => Some(Successor::Uncertain),
+            None if !is_new_there => None,
             None => self.misfit.clone().map(Successor::Misfit),
         }
     }
