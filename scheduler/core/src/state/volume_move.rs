@@ -58,6 +58,14 @@ impl Volume {
         (own.stage == MoveStage::Preparing && self.incoming().is_none()).then_some(&own.to)
     }
 
+    /// Returns whether a copy will never have a task: it has a successor, or its move was interrupted.
+    pub(crate) fn gets_no_task_on(&self, copy: &VolumeCopy) -> bool {
+        if copy.state == CopyState::Incoming {
+            return (self.moving.as_ref()).is_some_and(|own| own.stage == MoveStage::Interrupted);
+        }
+        !copy.is_current() && copy.successor().is_some()
+    }
+
     /// Ends its move, and has the incoming copy destroyed.
     pub(crate) fn cancel_move(&mut self) {
         self.moving = None;

@@ -15,6 +15,7 @@ mod group_volume_moves;
 mod group_volumes;
 mod image_lookups;
 mod images;
+mod interrupted_moves;
 mod jobs;
 mod known_failures;
 mod network_lists;

@@ -75,7 +75,7 @@ pub(super) fn interrupted(workload: &Workload, state: &State) -> Option<String> 
         let (name, host) = (word(&volume.name), &copy.agent.host);
         Some(format!(
             "Its move to {host} was interrupted. `mesos volumes move {name} {host}` begins it again, and \
-             `mesos volumes move {name} --cancel` frees its room there."
+             `mesos volumes move {name} --cancel` frees its disk space there."
         ))
     })
 }

@@ -246,7 +246,7 @@ impl VolumeMover<'_> {
         }
     }
 
-    /// Lets the instances of a move run again, when its lease has expired.
+    /// Lets the instances of a move run again, when its lease has expired. Only disk space stays reserved on the destination.
     pub(crate) fn expire(&mut self, id: &MoveId, now: Timestamp) {
         let moving = self.store.volumes_of_move(id);
         if moving
@@ -258,6 +258,9 @@ impl VolumeMover<'_> {
         for volume in &moving {
             self.resume_rollouts(volume, now);
             self.set_stage(volume, &MoveStage::Interrupted);
+            if let Some(copy) = volume.incoming() {
+                self.volumes.seek(copy.id.clone());
+            }
         }
     }
 

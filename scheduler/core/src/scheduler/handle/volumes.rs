@@ -101,15 +101,15 @@ impl VolumeHandler<'_> {
         for room in rooms.iter_mut() {
             let ids = room.bound().filter_map(volume_of).map(VolumeId::from);
             for id in ids.collect::<BTreeSet<_>>() {
+                self.volumes.stop_seeking(&id);
                 if let Some(volume) = self.store.discarded_mut().get_mut(&id) {
                     room.destroy(&id);
                     (volume.since, volume.is_requested) = (turn.now, true);
                     volume.agent.clone_from(&room.agent.id);
-                    self.volumes.stop_seeking(&id);
                 } else if (self.store.copy(id.as_str()))
-                    .is_some_and(|(_, it)| !it.is_current() && it.successor().is_some())
+                    .is_some_and(|(volume, copy)| volume.gets_no_task_on(&copy))
                 {
-                    // No offers are requested for this, since the agent of an old copy may stay drained.
+                    // No offers are requested for an old copy, since its agent may stay drained.
                     room.release_all(&id);
                 }
             }

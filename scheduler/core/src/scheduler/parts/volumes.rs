@@ -15,7 +15,7 @@ pub(crate) struct Volumes {
     unreachable: BTreeSet<Name>,
     /// The services for which more is reserved than their tasks use.
     oversized: BTreeSet<Name>,
-    /// The discarded copies that must be offered before they can be destroyed.
+    /// The copies that must be offered before they can be destroyed, or their reservations released.
     sought: BTreeSet<VolumeId>,
     changes: BTreeSet<Changed>,
 }
