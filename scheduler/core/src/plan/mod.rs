@@ -178,8 +178,9 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
     let is_replaced = matches!(at_group, Some(Obstacle::CopyReplaced(_)));
     let unknown = unknown.filter(|it| !(is_replaced && matches!(it, Obstacle::AgentAway(_))));
     let at_volumes = on_volumes(workload, &launch).find_map(obstacle);
-    // Whoever waits for the deployment will connect next.
-    let is_arriving = own.progress == Progress::Done && workload.stage != Stage::Done;
+    // Whoever waits for the deployment will connect next. While a version waits, the progress is that of the former one.
+    let is_arriving = own.progress == Progress::Done
+        && !matches!(workload.stage, Stage::Waiting { .. } | Stage::Done);
     let at_proxies = is_arriving.then(|| routes.unserved()).flatten();
     let is_unserved = at_proxies.is_some();
     let in_cluster = unknown

@@ -4,6 +4,7 @@
 
 mod access;
 mod cluster;
+mod complete_plans;
 mod descriptions;
 mod disks;
 mod doubt;

@@ -138,7 +138,9 @@ fn unknown<'a>(store: &'a Store, fit: &Fit<'a>, session: &Session, now: Timestam
     let (workload, agents, role) = (fit.workload, fit.agents, fit.role.as_str());
     let restored = store.restored_for(&workload.name);
     let first_due = session.first_reports_due();
-    let is_looking = restored.is_some_and(|it| it.is_looking(now));
+    // A search that is open when a session begins gets all reports of that session, even if its time ends meanwhile.
+    let began = session.resumed();
+    let is_looking = restored.is_some_and(|it| began.is_none_or(|time| it.is_looking(time)));
     let is_early = session.awaits_answer() || (is_looking && first_due.is_none_or(|it| now < it));
     // A lost state may have replaced a singleton's instance, and a long report may still be on its way.
     let is_singleton = workload.spec().service().is_some_and(Service::is_singleton);
