@@ -150,7 +150,8 @@ impl Agent {
                 let range = backoff_factor.saturating_mul(2_u32.saturating_pow(self.attempts));
                 min + turn.env.up_to(range.min(max.saturating_sub(min)))
             }
-            None => turn.env.up_to(limit),
+            // A registration lists all tasks, so it is not repeated before the master can have answered.
+            None => (turn.env.up_to(limit)).max(self.config.registration_backoff_factor.min(limit)),
         };
         turn.set_timer(Timer::Registration, after);
     }
@@ -208,6 +209,18 @@ mod tests {
             assert!(message.resource_version_uuid.is_some());
         }
         assert!(longest > Duration::from_secs(4) && longest <= MAX_REGISTRATION_INTERVAL);
+    }
+
+    #[test]
+    fn the_master_gets_time_to_answer_before_a_registration_is_repeated() {
+        let mut world = World::registered();
+        for _ in 0..20 {
+            world.input(Input::MasterDetected(testing::master()));
+            world.take();
+            world.timer(Timer::Registration);
+            let wait = world.timer_set(&Timer::Registration).unwrap();
+            assert!(wait >= config().registration_backoff_factor, "{wait:?}");
+        }
     }
 
     #[test]
