@@ -1,6 +1,8 @@
 //! Frameworks that use libprocess. Their messages are converted to v1 calls, and v1 events to
 //! messages.
 
+use std::time::Duration;
+
 use master_core::{DriverDetail, Input, ToFramework};
 use messages::internal::{
     ExecutorToFrameworkMessage, ExitedExecutorMessage, FrameworkErrorMessage,
@@ -11,7 +13,36 @@ use messages::protocol::{FrameworkToMaster, MasterToFramework};
 use messages::v1;
 use messages::v1::scheduler::{Call, Event, call, event};
 use model::ids::FrameworkId;
-use runtime::Pid;
+use runtime::{AskError, Context, ExitReason, Pid, Request};
+use serde::{Deserialize, Serialize};
+
+use crate::actor::Master;
+
+/// Maximum time for a node to report that it has no such driver.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A request that drivers ignore. It fails at once if its receiver doesn't exist.
+#[derive(Serialize, Deserialize)]
+struct Probe;
+
+runtime::message!(Probe = "master.Probe");
+
+impl Request for Probe {
+    type Response = Self;
+}
+
+/// Reports the exit of a driver if its node says that it doesn't exist. Nodes of Apache Mesos say nothing.
+pub(crate) fn probe(driver: &Pid, context: &mut Context<'_, Master>) {
+    // A framework's certificate doesn't allow that answer, which would cost the node its connection.
+    if context.node().requires_sender_certificates() {
+        return;
+    }
+    context.ask(driver, Probe, PROBE_TIMEOUT, |master, outcome, context| {
+        if let Err(AskError::Exited(driver, ExitReason::Unknown)) = outcome {
+            master.input(Input::Exited(driver), context);
+        }
+    });
+}
 
 /// Converts a driver's message to an input.
 pub(crate) fn input_of(from: &Pid, message: FrameworkToMaster) -> Input {
@@ -226,3 +257,6 @@ fn status_update(
         pid: Some(pid),
     }
 }
+
+#[cfg(test)]
+mod tests;

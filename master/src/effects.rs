@@ -54,6 +54,7 @@ impl Master {
                 to,
                 reconnect: true,
             } => context.relink_node(&to),
+            Effect::ProbeDriver(driver) => crate::driver::probe(&driver, context),
             Effect::ProbeHost {
                 agent,
                 host,

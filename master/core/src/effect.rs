@@ -68,6 +68,8 @@ pub enum Effect {
         /// Whether to replace an existing connection, which may be half open.
         reconnect: bool,
     },
+    /// A question to a driver's node. [`Input::Exited`](crate::Input::Exited) follows if it has no such driver.
+    ProbeDriver(Pid),
     /// An attempt to connect to a silent agent's port. [`Input::HostAnswered`](crate::Input::HostAnswered) follows,
     /// unless the host is silent too.
     ProbeHost {

@@ -226,6 +226,11 @@ pub enum Timer {
         /// The framework's epoch when the timer was set.
         epoch: u64,
     },
+    /// Time by which a new framework's driver has usually made a call.
+    FirstCall {
+        /// The framework.
+        framework: FrameworkId,
+    },
     /// Time of the next HEARTBEAT on a scheduler's stream.
     Heartbeat {
         /// The framework.
@@ -281,6 +286,7 @@ impl Timer {
             Self::RecoveredAgents => "return of all agents",
             Self::RegistryGc => "registry cleanup",
             Self::FrameworkFailover { .. } => "framework failover",
+            Self::FirstCall { .. } => "first call of a driver",
             Self::Heartbeat { .. } => "scheduler heartbeat",
             Self::OperatorHeartbeat { .. } => "operator heartbeat",
             Self::Offer { .. } => "offer timeout",

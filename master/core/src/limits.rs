@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+/// Time without a call after which the master checks that a new framework's driver exists.
+pub const FIRST_CALL_TIMEOUT: Duration = Duration::from_secs(15);
+
 /// Interval of HEARTBEAT events on an event stream.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
 

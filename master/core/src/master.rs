@@ -266,6 +266,7 @@ impl Master {
             Timer::FrameworkFailover { framework, epoch } => {
                 self.framework_stayed_away(turn, &framework, epoch);
             }
+            Timer::FirstCall { framework } => self.first_call_due(turn, &framework),
             Timer::Heartbeat { framework, stream } => self.heartbeat(turn, &framework, stream),
             Timer::OperatorHeartbeat { stream } => self.operator_heartbeat(turn, stream),
             Timer::Offer { offer } => self.rescind(turn, &offer),

@@ -18,7 +18,7 @@ use crate::connection::{Connection, Outcome, StreamId, Token};
 use crate::effect::{DriverDetail, Effect};
 use crate::frameworks::{Client, Framework};
 use crate::input::Timer;
-use crate::limits::HEARTBEAT_INTERVAL;
+use crate::limits::{FIRST_CALL_TIMEOUT, HEARTBEAT_INTERVAL};
 use crate::master::Master;
 use crate::offers::offer_ids;
 use crate::registry::Operation;
@@ -150,6 +150,10 @@ impl Master {
         );
         framework.update(info, suppressed, offer_constraints);
         self.frameworks.insert(framework);
+        if from.pid().is_some() {
+            let framework = id.clone();
+            turn.set_timer(Timer::FirstCall { framework }, FIRST_CALL_TIMEOUT);
+        }
         self.connect(turn, &id, from);
         turn.allocator(AddFramework {
             framework_id: id.clone(),
@@ -158,6 +162,17 @@ impl Master {
         });
         self.welcome_framework(turn, &id, DriverDetail::None);
         self.tell_operators_added(turn, &id);
+    }
+
+    /// Checks that a driver exists if it has never used its ID. Its process may have restarted at the same port
+    /// before the master connected. The link then stands, and nobody would answer the framework's offers.
+    pub(crate) fn first_call_due(&self, turn: &mut Turn<'_, '_>, id: &FrameworkId) {
+        if let Some(framework) = self.frameworks.get(id)
+            && !framework.has_said_id()
+            && let Some(driver) = framework.connection().and_then(Connection::pid)
+        {
+            turn.push(Effect::ProbeDriver(driver.clone()));
+        }
     }
 
     fn subscribe_known(

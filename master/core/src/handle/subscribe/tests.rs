@@ -316,6 +316,26 @@ fn a_driver_that_missed_its_id_gets_the_same_id_again() {
 }
 
 #[test]
+fn only_a_driver_that_has_made_no_call_is_probed() {
+    let mut world = World::new();
+    let effects = subscribe_driver(&mut world, &driver(), patient(), false);
+    let [(_, first_call)] = &timers(&effects)[..] else {
+        panic!("{effects:?}")
+    };
+    let probe = Effect::ProbeDriver(driver());
+    assert_eq!(world.timer(first_call.clone()), [probe]);
+    world.handle(Input::DriverCall {
+        from: driver(),
+        force: false,
+        call: Box::new(v1::scheduler::Call {
+            framework_id: Some(FrameworkId::from("m-0000").to_proto()),
+            ..call(Type::Revive)
+        }),
+    });
+    assert_eq!(world.timer(first_call.clone()), []);
+}
+
+#[test]
 fn a_new_driver_at_a_known_address_is_a_new_framework() {
     // The previous driver had received its ID, and may have left tasks.
     let mut world = World::new();
