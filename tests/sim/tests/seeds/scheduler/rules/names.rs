@@ -104,8 +104,8 @@ impl Names {
         let is_here = |id: &str| {
             let assigned = truth.assigned.get(&TaskId::from(id));
             assigned.is_some_and(|(id, _)| truth.agent_ids.get(id) == Some(&agent))
-                // A state from before a move has its tasks where they ran.
-                || (truth.restored.is_some() && truth.tasks.get(id).is_some_and(|it| it.launch.agent == agent))
+                // The record of a task can get another agent while a list is on its way.
+                || truth.tasks.get(id).is_some_and(|task| task.launch.agent == agent)
         };
         let mut members = list.machines.values().flat_map(|it| it.members.keys());
         let group = truth.plan.group(workload);
