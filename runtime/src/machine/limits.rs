@@ -53,8 +53,8 @@ pub struct Limits {
     pub peers: usize,
     /// Time within which a connection to a peer must be made.
     pub connect_time: Duration,
-    /// Maximum time without a response from a peer. Then its connection counts as broken. Longer than a
-    /// master waits for the pings of a busy agent.
+    /// Maximum time without a response on a connection of Mesos' protocols. Then it counts as broken. Longer than a
+    /// master waits for the pings of a busy agent. Other connections get a third of it.
     ///
     /// Heartbeats end a [link](crate::Context::link) to a dead machine within half of this time. Links outlast a pause
     /// of the peer of less than a third of it, and a loss of packets of less than an eighth.

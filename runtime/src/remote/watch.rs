@@ -72,22 +72,16 @@ impl Peers {
                 }
                 // The protocols of Mesos judge a silent peer themselves.
                 let is_mesos = state.had_node_links && peer.handshake.is_none();
-                let interval = if is_mesos {
-                    beat * UNWATCHED_BEATS
+                // Another one is given up early even without links, or it would fail the next request that uses it.
+                let (interval, silence) = if is_mesos {
+                    (beat * UNWATCHED_BEATS, limits.peer_silence)
                 } else {
-                    beat
+                    (beat, beat * UNANSWERED_BEATS)
                 };
                 if last_beat + interval <= now {
                     self.beat(peer, &mut state);
                     last_beat = now;
                 }
-                let is_watched = matches!(state.mode, Mode::TwoWay | Mode::Paused)
-                    || !(is_mesos || state.linked_actors().is_empty());
-                let silence = if is_watched {
-                    beat * UNANSWERED_BEATS
-                } else {
-                    limits.peer_silence
-                };
                 let silent = state.unanswered.map(|since| since + silence);
                 // Responses beyond this peer's limit use room that all peers share, so the peer must keep reading.
                 let has_excess = state.queue.bytes() > state.queue.limited_bytes();

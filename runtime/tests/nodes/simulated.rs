@@ -353,6 +353,58 @@ fn messages_sent_while_an_idle_connection_closes_arrive() {
     assert_eq!(*heard.lock().unwrap(), (0..COUNT).collect::<Vec<_>>());
 }
 
+impl runtime::Request for Ping {
+    type Response = Pong;
+}
+
+/// Responds after more than a heartbeat.
+struct SlowPonger;
+
+impl Actor for SlowPonger {
+    const KIND: &'static str = "slow-ponger";
+
+    fn declare(declaration: &mut Declaration<Self>) {
+        declaration.on_request_later("Answers late.", |_, _, Ping(count), reply, context| {
+            context.after(Duration::from_secs(15), move |_, _| reply.send(Pong(count)));
+        });
+    }
+}
+
+#[test]
+fn a_one_way_connection_that_has_stalled_does_not_fail_a_later_request() {
+    let mut simulation = turmoil::Builder::new()
+        .rng_seed(1)
+        .tick_duration(Duration::from_millis(10))
+        .simulation_duration(Duration::from_secs(600))
+        .build();
+    simulation.host("ponger", || async {
+        let node = node("ponger", 1).await;
+        node.spawn("sink", Sink(Arc::default()), Placement::Here)?;
+        node.spawn("ponger", SlowPonger, Placement::Here)?;
+        std::future::pending().await
+    });
+    simulation.client("pinger", async {
+        let node = node("pinger", 2).await;
+        node.use_one_way_connections();
+        let address = (turmoil::lookup("ponger"), 5050).into();
+        // Messages without a link keep the connection in use. Nothing arrives on it behind the first lost response.
+        for round in 0..18 {
+            match round {
+                1 => turmoil::partition_oneway("ponger", "pinger"),
+                2 => turmoil::repair_oneway("ponger", "pinger"),
+                _ => {}
+            }
+            node.send(&node.pid("nobody"), &Pid::new("sink", address), Ping(round));
+            tokio::time::sleep(Duration::from_secs(5)).await;
+        }
+        let ponger = Pid::new("ponger", address);
+        let response = node.ask(&ponger, Ping(7), Duration::from_secs(60)).await;
+        assert!(matches!(response, Ok(Pong(7))), "{response:?}");
+        Ok(())
+    });
+    simulation.run().unwrap();
+}
+
 #[test]
 fn actors_reconnect_after_their_hosts_restart() {
     let trace = Trace::default();
