@@ -221,6 +221,12 @@ impl Core {
         self.master.as_ref()
     }
 
+    /// Returns the endpoint at which the driver subscribes.
+    pub(super) fn master_endpoint(&self) -> Option<Endpoint> {
+        let detected = || self.leader.as_ref().map(super::transport::endpoint);
+        self.redirect.clone().or_else(detected)
+    }
+
     /// Sets the framework's description for later subscriptions.
     pub(super) fn describe(&mut self, update: call::UpdateFramework) {
         self.subscribe.framework_info = update.framework_info;

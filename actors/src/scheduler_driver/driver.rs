@@ -165,6 +165,11 @@ impl SchedulerDriver {
         self.core.master()
     }
 
+    /// Returns the `host:port` at which the driver subscribes. Behind a forwarded port, the master advertises another one.
+    pub fn master_authority(&self) -> Option<String> {
+        Some(self.core.master_endpoint()?.authority())
+    }
+
     /// Returns whether a master accepts calls now.
     pub fn is_subscribed(&self) -> bool {
         self.core.is_subscribed()

@@ -247,8 +247,8 @@ impl Leader {
     }
 
     fn cluster(&self, context: &Context<'_, Self>) -> Cluster {
-        let (node, master) = (context.node().clone(), self.master().unwrap_or_default());
-        Cluster::on(node, &master, self.authorization.clone())
+        let master = self.driver.master_authority().unwrap_or_default();
+        Cluster::on(context.node().clone(), &master, self.authorization.clone())
     }
 
     fn probe(&self, check: CheckId, request: ProbeRequest, context: &mut Context<'_, Self>) {

@@ -7,6 +7,7 @@ pub(crate) mod compose_files;
 pub(crate) mod docker_rules;
 pub(crate) mod drains;
 mod files;
+mod forwarded_master;
 mod group_volumes;
 mod groups;
 mod guesses;

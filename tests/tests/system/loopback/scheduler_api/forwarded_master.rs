@@ -1,0 +1,26 @@
+//! A scheduler that reaches its master under another address than the advertised one.
+
+use std::net::Ipv4Addr;
+
+use serde_json::json;
+use tests::cluster::Cluster;
+
+use super::{ServiceCluster, start_scheduler, subscribed};
+
+#[test]
+fn the_agents_are_listed_at_the_address_of_the_subscription() {
+    // Nothing listens at the advertised address.
+    let mut cluster = Cluster::master(&["--advertise_ip=127.0.0.2"]);
+    cluster.address.set_ip(Ipv4Addr::LOCALHOST.into());
+    let scheduler = start_scheduler(&cluster, "scheduler", &[]);
+    let site = ServiceCluster {
+        address: subscribed(&scheduler),
+        scheduler,
+        cluster,
+    };
+    // Only the list of agents can tell that this service needs no instance.
+    let service = json!([{"service": "probe", "command": "sleep 600", "instances": "per-agent"}]);
+    let answer = site.call("POST", "/v1/workloads", &service);
+    assert!(answer.status < 300, "{}", answer.text());
+    site.wait_for_deployments();
+}
