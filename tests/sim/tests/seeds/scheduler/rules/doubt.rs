@@ -110,7 +110,12 @@ impl Doubt {
 
     fn check_kill(&self, victim: &Task, truth: &Truth) -> Option<String> {
         let (id, rest) = (&victim.launch.task, truth.describe(victim.workload()));
-        if self.justified.contains(id) {
+        // The master's snapshot can show a drain one step after the scheduler has heard of it.
+        let is_drain = matches!(
+            truth.stop_reason(victim),
+            Some(StopReason::Drain | StopReason::Interrupted)
+        );
+        if self.justified.contains(id) || (is_drain && truth.is_draining(victim.launch.agent)) {
             return None;
         }
         if let Some(decision) = self.unjustified.get(id) {

@@ -56,6 +56,18 @@ impl Names {
         truth.is_forgotten(task) && !self.listed.contains(&entry)
     }
 
+    fn never_joined_in_group<'a>(
+        &self,
+        workload: usize,
+        truth: &'a Truth,
+    ) -> impl Iterator<Item = &'a Task> {
+        let group = truth.plan.group(workload);
+        let tasks = truth.tasks.values();
+        tasks.filter(move |task| {
+            truth.plan.group(task.workload()) == group && self.never_joined(task, truth)
+        })
+    }
+
     fn leads_to(&self, client: &Task, task: &Task) -> bool {
         let list = self.lists.get(&(client.launch.agent, client.workload()));
         list.is_some_and(|list| {
@@ -108,10 +120,9 @@ impl Names {
                 || truth.tasks.get(id).is_some_and(|task| task.launch.agent == agent)
         };
         let mut members = list.machines.values().flat_map(|it| it.members.keys());
-        let group = truth.plan.group(workload);
-        let has_unlisted = (truth.tasks.values())
-            .filter(|it| truth.plan.group(it.workload()) == group)
-            .any(|it| it.launch.agent == agent && self.never_joined(it, truth));
+        let has_unlisted = self
+            .never_joined_in_group(workload, truth)
+            .any(|task| task.launch.agent == agent);
         if !has_unlisted && !members.any(|it| is_here(it.as_str())) {
             return Some(format!(
                 "agent {agent} has no member of w{workload}, and has got its list"
@@ -234,8 +245,11 @@ impl Rule for Names {
                 report.statuses[task.workload()].as_ref()?,
             );
             let mut clients = clients_of(task.workload(), truth).filter(|it| it.serves());
-            let has_unlisted = clients_of(task.workload(), truth)
-                .any(|it| it.runs() && self.never_joined(it, truth));
+            // The status of each service shows a fault of the group's network.
+            let has_unlisted = self
+                .never_joined_in_group(task.workload(), truth)
+                .chain(clients_of(task.workload(), truth))
+                .any(|other| other.runs() && self.never_joined(other, truth));
             let is_sound =
                 status["network_fault"].is_null() && clients.all(|it| self.leads_to(it, task));
             truth
