@@ -133,7 +133,7 @@ impl Workloads {
             questions: BTreeSet::new(),
         };
         // Otherwise, rollouts would wait for the list of agents.
-        workloads.feed(Input::Agents(None));
+        workloads.feed(Input::AgentsRefused);
         workloads
     }
 
