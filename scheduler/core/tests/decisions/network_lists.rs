@@ -1,4 +1,4 @@
-//! What a new leader makes of the lists of private networks that it finds on the agents.
+//! The lists of private networks that a new leader finds on the agents.
 
 use std::time::Duration;
 

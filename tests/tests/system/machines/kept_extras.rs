@@ -1,4 +1,4 @@
-//! What a [kept cluster](super::kept_cluster) has besides [`kept_work`] since release 1.14: a skipped run, an interrupted
+//! The work of a [kept cluster](super::kept_cluster) besides [`kept_work`], from release 1.14 on: a skipped run, an interrupted
 //! move, an image's own volume, a job without a digest, a further network, and the teams' limits.
 
 use serde_json::json;

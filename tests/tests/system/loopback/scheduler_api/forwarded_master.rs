@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use serde_json::json;
 use tests::cluster::Cluster;
 
-use super::{ServiceCluster, start_scheduler, subscribed};
+use super::{ServiceCluster, eventually, start_scheduler, subscribed};
 
 #[test]
 fn the_agents_are_listed_at_the_address_of_the_subscription() {
@@ -18,9 +18,12 @@ fn the_agents_are_listed_at_the_address_of_the_subscription() {
         scheduler,
         cluster,
     };
-    // Only the list of agents can tell that this service needs no instance.
-    let service = json!([{"service": "probe", "command": "sleep 600", "instances": "per-agent"}]);
+    let service = json!([{"service": "probe", "command": "sleep 600"}]);
     let answer = site.call("POST", "/v1/workloads", &service);
     assert!(answer.status < 300, "{}", answer.text());
-    site.wait_for_deployments();
+    // Only the list of agents can tell that.
+    eventually("the status says that there are no agents", || {
+        let status = site.get("/v1/workloads/probe").to_string();
+        status.contains("the cluster has no agents")
+    });
 }
