@@ -6,11 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::Path;
+use std::time::Instant;
 
 use interop::{Driver, Master, Mesos};
 use serde_json::{Value, json};
 use tests::cluster::Cluster;
 use tests::http;
+use tests::process::{EVENT_TIMEOUT, may_retry};
 use tests::scheduler::{Scheduler, command_task, framework_info};
 
 /// Endpoints of the master's v0 API to compare. Those with `^` have no prefix.
@@ -262,6 +264,12 @@ fn every_key_of_apache_mesos_is_present_or_documented() {
     agent.wait_for_lines(1, &["Cleaning up executor", "executor=short"]);
     let agent = &reference.process;
     agent.wait_for_lines(1, &["Cleaning up executor", "'short'"]);
+    // Our allocator publishes its metrics some time after a change.
+    let deadline = Instant::now() + EVENT_TIMEOUT;
+    let share = "allocator/mesos/roles/parity/shares/dominant";
+    while http::get(ours.address, "/metrics/snapshot").json()[share].is_null() {
+        assert!(may_retry(deadline), "no metric {share}");
+    }
     let agents = [(ours.agents[0].1, ""), (reference.address, "/slave(1)")];
     let master = MASTER.iter().chain(&BOTH_V1).chain(&MASTER_V1);
     let agent = AGENT.iter().chain(&BOTH_V1).chain(&AGENT_V1);
