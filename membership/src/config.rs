@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use client::settings::{MASTER_PORT, masters};
 use daemon::host_secret::{hash, hex};
-use group_network::probe;
+use extensions::networks::probe;
 use serde_json::json;
 
 use crate::cluster::Cluster;

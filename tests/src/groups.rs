@@ -10,7 +10,7 @@ use std::thread;
 use actors::runtime::{
     self, Codec, DecodeError, EncodeError, Message, Node, NodeConfig, Pid, Request,
 };
-use group_network::{ACTOR, List, Report, Subnet, Update};
+use extensions::networks::{ACTOR, List, Report, Subnet, Update};
 use rustix::thread::move_into_link_name_space;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -83,26 +83,26 @@ impl GroupSite {
             .iter()
             .map(|it| boot(it, folder.path()))
             .collect();
-        let start = |(number, &host): (usize, &usize)| {
-            let mut agent = boots[host].command(programs.join("mesos-agent"));
-            let is_first = !host_of[..number].contains(&host);
-            agent
-                .arg(format!("--ip={}", machines.hosts[host].ip))
-                .arg(format!("--port={}", port_of(number)))
-                .arg(format!("--hostname=agent{number}"))
-                .arg(format!("--master={ip}:{MASTER_PORT}"))
-                .args(
-                    is_first
-                        .then(|| format!("--network_probe_port={}", group_network::probe::PORT)),
-                )
-                .args([
-                    "--registration_backoff_factor=10ms",
-                    "--executor_reregistration_timeout=15secs",
-                ])
-                .args(["--launcher=posix", "--resources=cpus:8;mem:4096;disk:4096"])
-                .args(flags);
-            Agent::start(&mut agent, &folder.path().join(format!("agent{number}")))
-        };
+        let start =
+            |(number, &host): (usize, &usize)| {
+                let mut agent = boots[host].command(programs.join("mesos-agent"));
+                let is_first = !host_of[..number].contains(&host);
+                agent
+                    .arg(format!("--ip={}", machines.hosts[host].ip))
+                    .arg(format!("--port={}", port_of(number)))
+                    .arg(format!("--hostname=agent{number}"))
+                    .arg(format!("--master={ip}:{MASTER_PORT}"))
+                    .args(is_first.then(|| {
+                        format!("--network_probe_port={}", extensions::networks::probe::PORT)
+                    }))
+                    .args([
+                        "--registration_backoff_factor=10ms",
+                        "--executor_reregistration_timeout=15secs",
+                    ])
+                    .args(["--launcher=posix", "--resources=cpus:8;mem:4096;disk:4096"])
+                    .args(flags);
+                Agent::start(&mut agent, &folder.path().join(format!("agent{number}")))
+            };
         let agents: Vec<_> = host_of.iter().enumerate().map(start).collect();
         for agent in &agents {
             agent.wait_for_line("Registered with master");
@@ -323,7 +323,7 @@ pub const fn address(last: u8) -> Ipv4Addr {
 
 /// Returns the entry of `network_infos` for a group.
 pub fn in_group(name: &str) -> Value {
-    json!({"name": group_network::NETWORK, "labels": {"labels": [{"key": "group", "value": name}]}})
+    json!({"name": extensions::networks::NETWORK, "labels": {"labels": [{"key": "group", "value": name}]}})
 }
 
 /// Begins a boot in which the folders of groups' networks are empty, as on a real machine.

@@ -351,7 +351,7 @@ impl Containerizer for DockerContainerizer {
             let text = "containers of Docker can't be nested, or contain nested ones".to_owned();
             return Box::pin(async { Err(LaunchError::Unsupported(text)) });
         }
-        if wants_docker && info.is_some_and(group_network::is_requested) {
+        if wants_docker && info.is_some_and(extensions::networks::is_requested) {
             let text =
                 "containers of Docker can't join a group's network; use the containerizer mesos";
             return Box::pin(async { Err(LaunchError::Unsupported(text.to_owned())) });

@@ -30,7 +30,7 @@ pub(crate) fn choose_containerizer(config: &Config, task: &mut v1::TaskInfo) {
     if !is_docker(Some(container)) || container.mesos.iter().all(|it| it.image.is_none()) {
         return;
     }
-    if config.docker.is_none() || group_network::is_requested(container) {
+    if config.docker.is_none() || extensions::networks::is_requested(container) {
         container.set_type(v1::container_info::Type::Mesos);
         container.docker = None;
         return;

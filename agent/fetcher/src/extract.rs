@@ -3,9 +3,6 @@
 //! As in Apache Mesos, which uses libarchive, a file's name decides whether it is extracted, and its content how.
 
 mod compression;
-pub(crate) mod entry;
-pub(crate) mod holes;
-pub(crate) mod tar;
 mod writer;
 mod zip;
 
@@ -14,9 +11,11 @@ use std::io::{self, BufReader, Cursor, Read, Seek as _};
 use std::path::Path;
 use std::process::Command;
 
+use archives::budget::Budget;
+use archives::tar;
+
 use self::compression::Compression;
 use self::writer::Writer;
-use crate::budget::Budget;
 use crate::sandbox::Sandbox;
 use crate::tool::{self, Input};
 

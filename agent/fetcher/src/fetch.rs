@@ -6,11 +6,11 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use archives::budget::Budget;
 use messages::fetcher::FetcherInfo;
 use messages::fetcher::fetcher_info::Item;
 use model::uploads::is_upload;
 
-use crate::budget::Budget;
 use crate::cache::Cache;
 use crate::download::{DownloadError, download};
 use crate::extract::{Packaging, extract};

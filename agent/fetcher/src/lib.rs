@@ -4,10 +4,9 @@
 //! untrusted input out of the agent, and allows the fetcher to become the task's user. It follows
 //! no link that leads out of the sandbox.
 //!
-//! For the same reason it also pulls and unpacks images, for the store in the crate `images`, and the archives
-//! of persistent volumes.
+//! For the same reason it also pulls and unpacks images, for the store in the crate `images`. The crate `archives`
+//! does its work on persistent volumes.
 
-mod budget;
 mod cache;
 mod download;
 mod extract;
@@ -22,10 +21,12 @@ mod tool;
 mod upload;
 mod uri;
 mod user;
-mod volume;
 
+#[doc(hidden)]
+pub use archives::volume::{
+    measure as measure_folder, pack as pack_folder, verify as verify_archive,
+};
 pub use fetch::{FetchError, run};
 #[doc(hidden)]
 pub use image::fuzzing;
 pub use program::main;
-pub use volume::{measure as measure_folder, pack as pack_folder, verify as verify_archive};

@@ -6,12 +6,12 @@ use std::io::{self, BufReader, Read};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Component, Path, PathBuf};
 
+use archives::budget::Budget;
+use archives::entry::{Dialect, Entry, Kind, Sink};
+use archives::tar;
 use model::sandbox::OUTPUT_FILES;
 use model::uploads::{MAX_CONTENT_BYTES, MAX_ENTRIES, link_stays_inside};
 
-use crate::budget::Budget;
-use crate::extract::entry::{Dialect, Entry, Kind, Sink};
-use crate::extract::tar;
 use crate::sandbox::Sandbox;
 
 struct Unpacker<'a> {

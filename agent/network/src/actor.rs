@@ -6,7 +6,7 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use group_network::{ACTOR, GroupName, Obstacle, Report, Update};
+use extensions::networks::{ACTOR, GroupName, Obstacle, Report, Update};
 use model::ids::ContainerId;
 use runtime::metrics::Gauge;
 use runtime::{Actor, Context, Declaration, Node, Pid, Placement};

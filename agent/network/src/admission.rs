@@ -2,7 +2,7 @@
 //!
 //! A launch alone grants nothing: the list of each network must name the container's executor.
 
-use group_network::{GroupName, HostName, MAX_FURTHER_NETWORKS, Subnet};
+use extensions::networks::{GroupName, HostName, MAX_FURTHER_NETWORKS, Subnet};
 use model::ids::{ContainerId, ExecutorId, FrameworkId};
 
 use crate::lists::Lists;

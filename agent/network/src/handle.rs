@@ -1,6 +1,6 @@
 //! The containerizer's way to the actor.
 
-use group_network::{ACTOR, Subnet};
+use extensions::networks::{ACTOR, Subnet};
 use runtime::{LocalMessage, Node, local_message};
 use tokio::sync::oneshot;
 

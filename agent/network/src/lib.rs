@@ -1,4 +1,4 @@
-//! The private networks of groups on one agent. The crate `group-network` has the contract with the scheduler.
+//! The private networks of groups on one agent. `extensions::networks` has the contract with the scheduler.
 //!
 //! ```text
 //!  scheduler ── Update ──▶ the actor ◀── Handle ── containerizer

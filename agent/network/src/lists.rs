@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use group_network::{GroupName, GroupReport, List, MAX_GROUPS, Update};
+use extensions::networks::{GroupName, GroupReport, List, MAX_GROUPS, Update};
 use model::ids::FrameworkId;
 use runtime::Instant;
 use serde::{Deserialize, Serialize};
@@ -247,7 +247,7 @@ impl Known {
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use group_network::Subnet;
+    use extensions::networks::Subnet;
     use serde_json::json;
 
     use super::*;

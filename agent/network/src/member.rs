@@ -3,7 +3,7 @@
 use std::iter;
 use std::net::Ipv4Addr;
 
-use group_network::{HostName, Subnet};
+use extensions::networks::{HostName, Subnet};
 use model::ids::ContainerId;
 use serde::{Deserialize, Serialize};
 

@@ -48,7 +48,7 @@ impl Names {
 
 #[cfg(test)]
 mod tests {
-    use group_network::Subnet;
+    use extensions::networks::Subnet;
     use runtime::Instant;
 
     use super::*;

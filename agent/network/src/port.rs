@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 
-use group_network::{List, Obstacle, PublicKey, Subnet};
+use extensions::networks::{List, Obstacle, PublicKey, Subnet};
 
 use crate::{Member, Names, NetworkId};
 
@@ -43,7 +43,7 @@ pub trait Routers: Send + Sync + fmt::Debug {
     /// machines with which the tunnel has no handshake.
     fn route(&self, id: &NetworkId, list: Arc<List>) -> Call<BTreeSet<IpAddr>>;
 
-    /// Answers the [probes](group_network::probe) of other machines at this address, until the call is dropped.
+    /// Answers the [probes](extensions::networks::probe) of other machines at this address, until the call is dropped.
     fn answer_probes(&self, address: IpAddr) -> Call;
 }
 

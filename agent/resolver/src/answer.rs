@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use group_network::{MAX_FURTHER_NETWORKS, Subnet, TASKS_PREFIX};
+use extensions::networks::{MAX_FURTHER_NETWORKS, Subnet, TASKS_PREFIX};
 use simple_dns::rdata::{A, RData};
 use simple_dns::{
     CLASS, OPCODE, Packet, PacketFlag, QTYPE, RCODE, ResourceRecord, TYPE, header_buffer,

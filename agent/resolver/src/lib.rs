@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{env, fs, thread};
 
-use group_network::Subnet;
+use extensions::networks::Subnet;
 use nix::unistd::{Gid, Uid, setgid, setgroups, setuid};
 
 use answer::{Client, Group, MAX_DATAGRAM_BYTES, Step};

@@ -1,11 +1,11 @@
 //! `/volumes/usage`, `/volumes/export` and `/volumes/import`.
 
 use daemon::{Authorization, refusal};
+use extensions::descriptions::ACTOR;
 use model::acls::{Acls, Action, Unauthorized};
 use model::teams;
 use runtime::Context;
 use runtime::http::{Access, Help, Method, Published as Endpoint, Request, Response};
-use transfers::descriptions::ACTOR;
 use transfers::{EXPORT_PATH, IMPORT_PATH, Sender, USAGE_PATH};
 
 use crate::actor::Agent;

@@ -4,12 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
+use extensions::descriptions::{Describe, Described, Description};
 use model::Resource;
 use model::release::check_format;
 use runtime::{Context, Pid};
 use serde::{Deserialize, Serialize};
 use tracing::warn;
-use transfers::descriptions::{Describe, Described, Description};
 
 use super::VolumeCopies;
 

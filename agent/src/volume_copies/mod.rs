@@ -14,13 +14,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use extensions::descriptions::ACTOR;
 use runtime::http::{Responder, Response, Upload};
 use runtime::metrics::Gauge;
 use runtime::{Actor, Context, Declaration, Node, Placement, SpawnError, local_message};
 use tokio::sync::oneshot;
 use tracing::{info, warn};
 use transfers::Sender;
-use transfers::descriptions::ACTOR;
 
 use self::descriptions::Descriptions;
 pub(crate) use self::files::RealVolumeFiles;

@@ -121,7 +121,7 @@ impl Workloads {
             launch_timeout: Duration::MAX,
             refuse_secrets: None,
             groups: Default::default(),
-            network_subnet: group_network::Subnet::DEFAULT,
+            network_subnet: extensions::networks::Subnet::DEFAULT,
         };
         let mut workloads = Self {
             scheduler: Scheduler::new(config, state, Timestamp(0)),

@@ -54,7 +54,7 @@ impl Senders {
         let mut senders = Self::default();
         let Self { agents, frameworks } = &mut senders;
         agents.0.extend(model::uploads::AGENT_MESSAGES);
-        // The messages of the crates `group-network`, `transfers` and `extensions` with which agents answer a scheduler.
+        // The messages of the crate `extensions` with which agents answer a scheduler.
         (agents.0).extend(["mesos.networks.v1.Report", "mesos.volumes.v1.Described"]);
         (agents.0).extend(["mesos.images.v1.Resolved", "mesos.images.v1.Released"]);
         (agents.0).extend(["mesos.results.v1.Holdings", "mesos.results.v1.Found"]);

@@ -1,9 +1,10 @@
 //! The terms on which commands, agents and the fetcher copy the data of persistent volumes.
 //!
 //! A command asks an agent for an export or import. The agent checks the request, and passes the archive from or to
-//! `mesos-fetcher`, which alone reads and writes its format. [`descriptions`] has the terms between schedulers and agents.
+//! `mesos-fetcher`, which alone reads and writes its format.
 
-pub mod descriptions;
+#[doc(hidden)]
+pub use extensions::descriptions;
 
 use std::path::PathBuf;
 

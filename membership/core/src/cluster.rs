@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use group_network::Subnet;
+use extensions::networks::Subnet;
 use model::certificate_role::CertificateRole;
 use model::host_secret::hash;
 use serde::{Deserialize, Serialize};

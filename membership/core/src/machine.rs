@@ -2,7 +2,7 @@
 
 use std::net::Ipv4Addr;
 
-use group_network::Subnet;
+use extensions::networks::Subnet;
 use model::certificate_role::CertificateRole;
 use serde::{Deserialize, Serialize};
 

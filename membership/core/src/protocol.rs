@@ -41,7 +41,7 @@ pub struct ServerInfo {
     pub defaults: Adopted,
     /// The subnet of private networks, if `mesos init` was given one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub subnet: Option<group_network::Subnet>,
+    pub subnet: Option<extensions::networks::Subnet>,
 }
 
 /// A request to a server.

@@ -10,18 +10,23 @@
 //! | [`images`] | both | the digest and the declarations of an image, and the end of a container's files |
 //! | [`declarations`] | an executor | the `VOLUME` and `EXPOSE` of a running task's image |
 //! | [`session`] | `mesos exec` | a user of the image |
+//! | [`networks`] | both | the lists of the groups' private networks |
+//! | [`descriptions`] | both | the owner and the generation of each copy of a volume |
 //! | [`results`] | both | the sandboxes that agents keep for detached batches |
 //! | [`disk`] | neither | the size of the reserve, on which both must agree |
 //! | [`hosted`] | the scheduler | the request that the master confine a team's batches, and their owners |
 //! | [`team_usage`] | both, and the master | what each team holds, and its limits |
 //!
-//! Frameworks use further extensions, which are in `model`. Private networks and volumes have crates of their own.
+//! The scheduler times all its requests with an [`exchange::Exchange`]. Frameworks use further extensions, which are in `model`.
 
 pub mod declarations;
+pub mod descriptions;
 pub mod disk;
+pub mod exchange;
 pub mod hosted;
 pub mod image_settings;
 pub mod images;
+pub mod networks;
 pub mod results;
 pub mod session;
 pub mod task;

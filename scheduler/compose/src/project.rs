@@ -79,12 +79,12 @@ impl Project {
             context.check_keys("services", name, is_enabled);
             if !is_enabled {
                 disabled.insert(name.to_owned());
-            } else if services.len() < group_network::MAX_SERVICES {
+            } else if services.len() < extensions::networks::MAX_SERVICES {
                 services.insert(name.to_owned(), Service::read(field, &context));
             } else {
                 field.refuse(&format!(
                     "exceeds the limit of {} services",
-                    group_network::MAX_SERVICES
+                    extensions::networks::MAX_SERVICES
                 ));
             }
         }

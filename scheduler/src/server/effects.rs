@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use actors::scheduler_driver::CallError;
 use client::cluster::{Cluster, ClusterError};
+use extensions::descriptions;
 use extensions::images;
-use messages::v1::master::response::{GetAgents, get_agents};
 use messages::v1::offer::Operation;
 use messages::v1::{AgentId, Filters, OfferId, TaskId, TaskState, TaskStatus};
 use runtime::{Context, Pid};
@@ -17,7 +18,6 @@ use scheduler_core::state::{Outcome, Phase, State};
 use scheduler_core::{CheckId, Effect, Input, ProbeRequest, TaskRef};
 use serde::Deserialize;
 use tracing::{info, warn};
-use transfers::descriptions;
 
 use super::leader::Leader;
 use super::probe;
@@ -111,7 +111,7 @@ impl Leader {
             }
             Effect::Route(routing) => self.proxies.route(&routing, context),
             Effect::UpdateNetworks(agent, update) => {
-                let actor = Pid::new(group_network::ACTOR, agent);
+                let actor = Pid::new(extensions::networks::ACTOR, agent);
                 // The link tells whether the agent has that actor.
                 if update.wants_lists {
                     context.link(&actor);
@@ -191,10 +191,10 @@ impl Leader {
     /// Asks the master for its agents and quotas. Offers only tell what is free, not what exists.
     fn list_agents(&mut self, context: &mut Context<'_, Self>) {
         let cluster = self.cluster(context);
-        let list = async move { tokio::join!(cluster.agents(), cluster.quotas()) };
-        context.run(list, |leader, (agents, quotas), context| {
-            // A master that refuses this call still enforces its quota.
-            if let Ok(quotas) = quotas {
+        let (shared, now) = (self.view.agents.clone(), context.now());
+        let list = async move { shared.get(&cluster, Duration::ZERO, now).await };
+        context.run(list, |leader, agents, context| {
+            if let Some(quotas) = agents.as_ref().ok().and_then(|list| list.quotas.clone()) {
                 leader.feed(Input::Quotas(quotas), context);
             }
             if let (Err(error), true) = (&agents, leader.has_listed_agents) {
@@ -208,7 +208,7 @@ impl Leader {
             leader.has_listed_agents = agents.is_ok();
             let input = match agents {
                 Err(error) if is_refusal(&error) => Input::AgentsRefused,
-                listed => Input::Agents(listed.ok().map(all_agents)),
+                listed => Input::Agents(listed.ok().map(|list| list.agents.clone())),
             };
             leader.feed(input, context);
         });
@@ -278,16 +278,6 @@ pub(super) const fn is_refusal(error: &ClusterError) -> bool {
                 ..
             }
     )
-}
-
-/// Lists the agents that have not returned to the master since its election as inactive, after the others.
-fn all_agents(listed: GetAgents) -> Vec<get_agents::Agent> {
-    let inactive = |agent_info| get_agents::Agent {
-        agent_info,
-        ..get_agents::Agent::default()
-    };
-    let recovered = listed.recovered_agents.into_iter().map(inactive);
-    listed.agents.into_iter().chain(recovered).collect()
 }
 
 fn filters() -> Option<Filters> {

@@ -9,6 +9,7 @@ use std::time::Duration;
 use actors::scheduler_driver::{CallId, Refusal, SchedulerActor, SchedulerDriver};
 use client::http_client::Authorization;
 use daemon::{Batch, BatchActor};
+use extensions::descriptions::{self, Described};
 use extensions::images::{Released, Resolved};
 use messages::v1::scheduler::call::UpdateFramework;
 use messages::v1::{AgentId, FrameworkId, InverseOffer, Offer, TaskId, TaskStatus};
@@ -23,7 +24,6 @@ use scheduler_core::state::State;
 use scheduler_core::{Effect, Input, Scheduler, Timestamp};
 use tokio::sync::{Semaphore, oneshot};
 use tracing::{debug, warn};
-use transfers::descriptions::{self, Described};
 
 use super::Options;
 use super::candidate::{Failed, GroupsChanged};
@@ -304,7 +304,7 @@ impl Actor for Leader {
             )
             .on(
                 "The state of the private networks on an agent.",
-                |leader, from, report: group_network::Report, context| {
+                |leader, from, report: extensions::networks::Report, context| {
                     leader.feed(Input::NetworksReported(from.address, Some(report)), context);
                 },
             )
@@ -358,7 +358,9 @@ impl Actor for Leader {
     }
 
     fn exited_with(&mut self, peer: &Pid, reason: ExitReason, context: &mut Context<'_, Self>) {
-        if reason == ExitReason::Unknown && *peer == Pid::new(group_network::ACTOR, peer.address) {
+        if reason == ExitReason::Unknown
+            && *peer == Pid::new(extensions::networks::ACTOR, peer.address)
+        {
             self.feed(Input::NetworksReported(peer.address, None), context);
         }
         if reason == ExitReason::Unknown && *peer == Pid::new(descriptions::ACTOR, peer.address) {

@@ -11,6 +11,7 @@
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
+mod agent_list;
 mod batches;
 #[allow(clippy::disallowed_methods)]
 mod candidate;

@@ -9,9 +9,9 @@ use std::time::Duration;
 use client::cluster::{Cluster, ClusterError};
 use client::http_client::Authorization;
 use extensions::team_usage::{self, Item, Measure, Measured, UsageTable};
-use messages::v1::master::response::GetAgents;
-use runtime::{Actor, Context, Declaration, Instant, Pid, local_message};
+use runtime::{Actor, Context, Declaration, Pid, local_message};
 use scheduler_api::Submit;
+use scheduler_batch::host::AgentList;
 use scheduler_core::Groups;
 use scheduler_core::access::{Client, Rights};
 use scheduler_core::request::{Change, Request};
@@ -46,10 +46,6 @@ const PAUSE_FACTOR: u32 = 20;
 /// The longest pause.
 const MAX_PAUSE: Duration = Duration::from_secs(30);
 
-/// Interval at which agents are asked, and the time that each agent adds to it.
-const MEASURE_INTERVAL: Duration = Duration::from_secs(8);
-const MEASURE_INTERVAL_PER_AGENT: Duration = Duration::from_millis(10);
-
 /// A new table, for the actors that refuse requests by it.
 pub(super) struct TeamsChanged(pub(super) Arc<UsageTable>);
 
@@ -66,7 +62,6 @@ pub(super) struct Teams {
     authorization: Option<Authorization>,
     groups: Groups,
     storage: Storage,
-    next_measurement: Option<Instant>,
     /// The latest row of each team, once the master has answered. A new master lacks those of a scheduler that has not
     /// subscribed again.
     rows: Option<UsageTable>,
@@ -79,7 +74,6 @@ impl Teams {
             authorization: options.login.authorization.clone(),
             groups: options.core.groups.clone(),
             storage: Storage::default(),
-            next_measurement: None,
             rows: None,
         }
     }
@@ -125,15 +119,10 @@ impl Teams {
             return;
         };
         let start = context.now();
-        let lists_agents = self.next_measurement <= Some(start);
+        let (shared, max_age) = (self.view.agents.clone(), self.storage.interval());
         let asking = async move {
             let table = cluster.json::<UsageTable>(PATH).await?;
-            let agents = if lists_agents {
-                Some(cluster.agents().await?)
-            } else {
-                None
-            };
-            Ok::<_, ClusterError>((table, agents))
+            Ok::<_, ClusterError>((table, shared.get(&cluster, max_age, start).await?))
         };
         context.run(asking, move |actor, answer, context| {
             // The time until a request fails says nothing about the cluster's size.
@@ -142,9 +131,7 @@ impl Teams {
             context.after(pause.clamp(MIN_PAUSE, MAX_PAUSE), Self::ask_master);
             match answer {
                 Ok((table, agents)) => {
-                    if let Some(agents) = agents {
-                        actor.ask_agents(&agents, context);
-                    }
+                    actor.ask_agents(&agents, context);
                     actor.publish(table, context);
                 }
                 // A master of release 1.13 has no table, and access rules may hide it.
@@ -157,16 +144,13 @@ impl Teams {
         });
     }
 
-    fn ask_agents(&mut self, listed: &GetAgents, context: &mut Context<'_, Self>) {
-        let pids = (listed.agents.iter()).filter_map(|it| it.pid.as_ref()?.parse::<Pid>().ok());
-        let agents: BTreeSet<SocketAddr> = pids.map(|it| it.address).collect();
-        self.storage.set_agents(&agents);
-        for agent in &agents {
-            context.send(&Pid::new(team_usage::ACTOR, *agent), Measure);
+    fn ask_agents(&mut self, list: &AgentList, context: &mut Context<'_, Self>) {
+        let pids = (list.agents.iter()).filter_map(|agent| agent.pid().parse::<Pid>().ok());
+        let agents: BTreeSet<SocketAddr> = pids.map(|pid| pid.address).collect();
+        let now = context.with_env(|env| env.now);
+        for agent in self.storage.ask(&agents, now) {
+            context.send(&Pid::new(team_usage::ACTOR, agent), Measure);
         }
-        let count = u32::try_from(agents.len()).unwrap_or(u32::MAX);
-        let interval = MEASURE_INTERVAL + MEASURE_INTERVAL_PER_AGENT * count;
-        self.next_measurement = Some(context.now() + interval);
     }
 
     fn publish(&mut self, answer: UsageTable, context: &mut Context<'_, Self>) {

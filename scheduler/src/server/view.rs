@@ -16,6 +16,7 @@ use scheduler_core::backend::{Backend, Info};
 use scheduler_core::state::State;
 
 use super::Options;
+use super::agent_list::SharedAgentList;
 use super::health::Health;
 
 /// The scheduler as routes and metrics see it. They read it without waiting for an actor.
@@ -36,6 +37,7 @@ pub(super) struct View {
     pub(super) teams: SharedSnapshot<UsageTable>,
     /// The URL of the master, while the framework is subscribed.
     pub(super) master_url: ArcSwapOption<String>,
+    pub(super) agents: SharedAgentList,
     pub(super) health: Health,
     is_leading: AtomicBool,
 }
@@ -52,6 +54,7 @@ impl View {
             evicted_uploads: SharedSnapshot::default(),
             teams: SharedSnapshot::default(),
             master_url: ArcSwapOption::empty(),
+            agents: SharedAgentList::default(),
             health: Health::default(),
             is_leading: AtomicBool::new(false),
         });

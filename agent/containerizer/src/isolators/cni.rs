@@ -149,7 +149,7 @@ impl Cni {
         let (of_group, named): (Vec<_>, Vec<_>) = requests
             .iter()
             .cloned()
-            .partition(|it| it.name() == group_network::NETWORK);
+            .partition(|it| it.name() == extensions::networks::NETWORK);
         let networks = self.0.find(&named)?;
         let (groups, folder) = (&self.0.groups, self.0.folder(id));
         let joiner = groups.admit(new.config, &requests, hostname).await?;

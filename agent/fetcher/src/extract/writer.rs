@@ -4,10 +4,10 @@ use std::fs::File;
 use std::io;
 use std::path::PathBuf;
 
+use archives::budget::Budget;
+use archives::entry::{Dialect, Entry, Kind, Sink};
 use rustix::fs::Timespec;
 
-use super::entry::{Dialect, Entry, Kind, Sink};
-use crate::budget::Budget;
 use crate::sandbox::Sandbox;
 
 /// Maximum memory for the folders whose times are set at the end.

@@ -4,11 +4,11 @@ use std::ffi::OsString;
 use std::io::{self, Read, Seek};
 use std::os::unix::ffi::OsStringExt as _;
 
+use archives::entry::{Entry, Kind, Privileges, Sink as _};
 use rustix::fs::{FileType, Timespec};
 use zip::read::ZipFile;
 use zip::{DateTime, ExtraField, System, ZipArchive};
 
-use super::entry::{Entry, Kind, Privileges, Sink as _};
 use super::writer::Writer;
 
 /// Modes of entries that don't specify one, before the umask.

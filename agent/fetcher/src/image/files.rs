@@ -2,18 +2,16 @@
 //!
 //! Only the last name in these functions' paths may be a link, and none of them follows it.
 
-use std::ffi::OsStr;
-use std::fs::{self, File, Permissions};
+use std::fs::{self, Permissions};
 use std::io;
-use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::{PermissionsExt as _, lchown, symlink};
+use std::os::unix::fs::{PermissionsExt as _, lchown};
 use std::path::{Component, Path, PathBuf};
 
-use rustix::fs::{AtFlags, CWD, FileType, Mode, Timespec, Timestamps, XattrFlags};
+use archives::entry::{Entry, Kind, is_portable, set_time};
+use rustix::fs::{Mode, XattrFlags};
 use rustix::io::Errno;
 
 use super::Reporter;
-use crate::extract::entry::{Entry, Kind};
 
 /// Mode of the root, and of folders for which an archive has no entry.
 const FOLDER_MODE: u32 = 0o755;
@@ -39,22 +37,7 @@ impl Losses {
     }
 }
 
-/// Creates an entry at a path where there is nothing. Returns it if it is a file. A hard link's target must be a real
-/// path.
-pub(crate) fn create(path: &Path, kind: &Kind) -> io::Result<Option<File>> {
-    let node = |kind, device| rustix::fs::mknodat(CWD, path, kind, Mode::empty(), device);
-    match kind {
-        Kind::File => return File::create_new(path).map(Some),
-        Kind::Folder => fs::create_dir(path)?,
-        Kind::Symlink(target) => symlink(target, path)?,
-        Kind::HardLink(target) => fs::hard_link(target, path)?,
-        Kind::Pipe => node(FileType::Fifo, 0)?,
-        Kind::Device(kind, device) => node(*kind, *device)?,
-    }
-    Ok(None)
-}
-
-/// Gives a path that [`create`] has made the owner, mode, extended attributes and time of its entry.
+/// Gives a path that [`archives::entry::create`] has made the owner, mode, extended attributes and time of its entry.
 pub(super) fn describe(path: &Path, entry: &Entry, lost: &mut Losses) -> io::Result<()> {
     let (privileges, is_root) = (&entry.privileges, rustix::process::geteuid().is_root());
     // First, because it clears setuid bits and capabilities.
@@ -74,21 +57,6 @@ pub(super) fn describe(path: &Path, entry: &Entry, lost: &mut Losses) -> io::Res
         }
     }
     entry.modified.map_or(Ok(()), |time| set_time(path, time))
-}
-
-/// Returns whether an extended attribute belongs to the image. The others would instruct this machine's overlayfs, or
-/// are labels of the machine that built the image.
-pub(crate) fn is_portable(name: &OsStr) -> bool {
-    !name.as_bytes().starts_with(b"trusted.") && name != "security.selinux"
-}
-
-pub(crate) fn set_time(path: &Path, time: Timespec) -> io::Result<()> {
-    let times = Timestamps {
-        last_access: time,
-        last_modification: time,
-    };
-    rustix::fs::utimensat(CWD, path, &times, AtFlags::SYMLINK_NOFOLLOW)?;
-    Ok(())
 }
 
 /// Creates a folder that has no entry of its own.

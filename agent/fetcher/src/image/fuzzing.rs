@@ -4,13 +4,13 @@ use std::fs::File;
 use std::io::Cursor;
 use std::path::{Path, PathBuf};
 
+use archives::budget::Budget;
 use images::whiteouts::Format;
 
 use super::challenge::Challenge;
 use super::manifest::{self, Manifest};
 use super::origin::Origin as _;
 use super::saved::SavedImage;
-use crate::budget::Budget;
 
 /// Unpacks a layer into the new folder `root`.
 pub fn layer(packed: &[u8], root: &Path, format: Format) -> bool {

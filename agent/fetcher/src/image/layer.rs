@@ -8,6 +8,9 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
 
+use archives::budget::Budget;
+use archives::entry::{Dialect, Entry, Kind, Sink};
+use archives::tar;
 use images::Digest;
 use images::whiteouts::{self, Format};
 use rustix::fs::Timespec;
@@ -15,9 +18,7 @@ use rustix::fs::Timespec;
 use super::about;
 use super::files::{self, Losses};
 use super::tap::Tap;
-use crate::budget::Budget;
-use crate::extract::entry::{Dialect, Entry, Kind, Sink};
-use crate::extract::{decompress, tar};
+use crate::extract::decompress;
 
 /// Maximum number of links in a path, as in Linux.
 const MAX_LINKS: usize = 40;
@@ -57,7 +58,7 @@ pub(super) fn unpack(
     for (path, time) in layer.folders {
         // A later entry may have put a link on the way.
         if path.canonicalize().is_ok_and(|real| real == path) {
-            files::set_time(&path, time)?;
+            archives::entry::set_time(&path, time)?;
         }
     }
     Ok((archive.finish()?, layer.lost))
@@ -119,7 +120,7 @@ impl Layer {
             }
             kind => {
                 files::remove(&path)?;
-                match files::create(&path, kind) {
+                match archives::entry::create(&path, kind) {
                     Ok(Some(mut file)) => fill(&mut file, &mut self.budget)?,
                     Ok(None) => {}
                     // The agent runs in a user namespace.

@@ -10,6 +10,8 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+use archives::entry::{Entry, Kind, Privileges};
+use archives::holes;
 use images::whiteouts;
 use rustix::fs::{
     FileType, Timespec, lgetxattr, lgetxattr_query, llistxattr, llistxattr_query, lremovexattr,
@@ -18,8 +20,6 @@ use rustix::io::Errno;
 
 use super::about;
 use super::files::{self, Losses};
-use crate::extract::entry::{Entry, Kind, Privileges};
-use crate::extract::holes;
 
 /// Copies layers, lowest first, into the folder `target`.
 pub(super) fn merge(layers: &[PathBuf], target: &Path) -> io::Result<Losses> {
@@ -73,7 +73,7 @@ impl Merger {
             if let Some(first) = self.copies.get(&original.ino()) {
                 return fs::hard_link(first, to);
             }
-            if let Some(mut file) = files::create(to, &entry.kind)? {
+            if let Some(mut file) = archives::entry::create(to, &entry.kind)? {
                 holes::copy(&File::open(from)?, &mut file)?;
             }
         }
@@ -125,6 +125,6 @@ fn attribute_names(path: &Path) -> io::Result<Vec<OsString>> {
     };
     llistxattr(path, list.as_mut_slice())?;
     let names = list.split(|byte| *byte == 0).map(OsStr::from_bytes);
-    let names = names.filter(|name| !name.is_empty() && files::is_portable(name));
+    let names = names.filter(|name| !name.is_empty() && archives::entry::is_portable(name));
     Ok(names.map(OsStr::to_owned).collect())
 }

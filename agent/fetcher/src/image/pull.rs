@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
+use archives::budget::Budget;
 use images::protocol::{Order, PullOrder, Report};
 use images::{Digest, Progress, Source};
 
@@ -21,7 +22,6 @@ use super::retry::retrying;
 use super::saved::SavedImage;
 use super::tap::Tap;
 use super::{Reporter, about, layer, lock, unexpected_order};
-use crate::budget::Budget;
 
 /// Number of layers that are fetched at once, as in Docker.
 const PARALLEL_LAYERS: usize = 3;

@@ -6,6 +6,7 @@ use std::io::{self, ErrorKind, Read};
 use std::mem;
 use std::sync::Arc;
 
+use archives::budget::MAX_LAYER_BYTES;
 use reqwest::header::{CONTENT_LENGTH, CONTENT_RANGE};
 use reqwest::{StatusCode, Url};
 
@@ -14,7 +15,6 @@ use super::http::{ANY_TYPE, Response};
 use super::manifest::Blob;
 use super::mirrors::Endpoints;
 use super::retry::{Backoff, Transient};
-use crate::budget::MAX_LAYER_BYTES;
 
 /// Maximum number of a layer's `urls` that are tried.
 const MAX_URLS: usize = 8;

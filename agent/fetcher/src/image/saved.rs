@@ -9,6 +9,9 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use archives::budget::Budget;
+use archives::entry::Kind;
+use archives::{holes, tar};
 use images::protocol::PullOrder;
 use images::{Digest, Name};
 use serde::Deserialize;
@@ -19,9 +22,7 @@ use super::full_disk::advise;
 use super::manifest::{self, Blob, ConfigFile, MAX_LAYERS, Manifest, Resolved};
 use super::origin::{Attempt, Origin};
 use super::tap::Tap;
-use crate::budget::Budget;
-use crate::extract::entry::Kind;
-use crate::extract::{decompress, holes, tar};
+use crate::extract::decompress;
 use crate::hadoop;
 use crate::sandbox::{Sandbox, open_local};
 

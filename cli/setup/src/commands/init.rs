@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
 use clap::Args;
-use group_network::Subnet;
+use extensions::networks::Subnet;
 
 use super::install::{self, Options};
 use super::restore::{self, LEAVE_SERVER, Restore, is_same_set};

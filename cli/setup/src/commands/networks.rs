@@ -5,9 +5,9 @@ use std::io::{self, ErrorKind};
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use extensions::networks::Subnet;
+use extensions::networks::probe::{ANSWER, PORT, REQUEST, TUNNEL_PORTS};
 use futures_util::future::join_all;
-use group_network::Subnet;
-use group_network::probe::{ANSWER, PORT, REQUEST, TUNNEL_PORTS};
 use tokio::net::UdpSocket;
 use tokio::time::timeout;
 

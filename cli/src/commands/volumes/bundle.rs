@@ -95,7 +95,7 @@ impl Bundle {
             }
             let path = &volume.archive(folder);
             let verified = File::open(path)
-                .and_then(|it| fetcher::verify_archive(it.metadata()?.len(), BufReader::new(it)));
+                .and_then(|it| archives::volume::verify(it.metadata()?.len(), BufReader::new(it)));
             verified.map_err(|it| failed(path, &it))?;
         }
         Ok(bundle)

@@ -54,7 +54,7 @@ impl Source {
                 length,
             });
         }
-        let contents = fetcher::measure_folder(&path.join(".")).map_err(unreadable)?;
+        let contents = archives::volume::measure(&path.join(".")).map_err(unreadable)?;
         report_special_files(contents);
         Ok(Self {
             path: path.to_owned(),
@@ -100,7 +100,7 @@ impl Source {
             let mut output = BufWriter::with_capacity(MAX_RECORD_BYTES, Pieces(sender.clone()));
             let written = match self.archive {
                 Some(mut archive) => io::copy(&mut archive, &mut output).map(drop),
-                None => fetcher::pack_folder(&self.path.join("."), &mut output),
+                None => archives::volume::pack(&self.path.join("."), &mut output),
             };
             if let Err(error) = written.and_then(|()| output.flush()) {
                 // The import may have ended already.

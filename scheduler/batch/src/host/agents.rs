@@ -4,21 +4,26 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use extensions::Extension;
+use extensions::exchange::{Exchange, Intervals};
 use extensions::results::{Holdings, Review};
 use messages::v1::Offer;
-use messages::v1::master::response::{GetAgents, get_agents};
+use messages::v1::master::response::get_agents;
 use messages::v1::quota::QuotaConfig;
 use model::{Quantities, Resources, Role};
 use runtime_core::Pid;
 
-use super::{Effect, Host};
+use super::{AgentList, Effect, Host};
 use crate::api::{BatchId, DEFAULT_KEEP};
 
 /// Interval at which the master is asked for its agents. Each agent adds a millisecond.
 const LIST_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Maximum age of a list that was requested for another purpose.
+const MAX_LIST_AGE: Duration = Duration::from_secs(2);
 
 /// Interval at which a new leader asks the master, and the agents that have not answered.
 const RECOVERY_INTERVAL: Duration = Duration::from_secs(1);
@@ -58,11 +63,20 @@ struct Agent {
 }
 
 /// The results that an agent keeps.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Holding {
     /// The batches of its latest answer.
     batches: Vec<BatchId>,
-    next_review: Duration,
+    reviews: Exchange,
+}
+
+impl Default for Holding {
+    fn default() -> Self {
+        Self {
+            batches: Vec::new(),
+            reviews: Exchange::new(Intervals::constant(REVIEW_INTERVAL, REVIEW_INTERVAL)),
+        }
+    }
 }
 
 impl Agent {
@@ -162,16 +176,8 @@ impl Agents {
             .collect()
     }
 
-    fn set_list(&mut self, list: GetAgents, requested: Duration) {
-        let returning = list
-            .recovered_agents
-            .into_iter()
-            .map(|agent_info| get_agents::Agent {
-                agent_info,
-                ..get_agents::Agent::default()
-            });
-        let all = returning.chain(list.agents);
-        let listed: BTreeMap<_, _> = all.filter_map(|it| Agent::new(&it)).collect();
+    fn set_list(&mut self, list: &AgentList, requested: Duration) {
+        let listed: BTreeMap<_, _> = list.agents.iter().filter_map(Agent::new).collect();
         let mut former = std::mem::take(&mut self.holdings);
         for (id, agent) in listed
             .iter()
@@ -182,7 +188,7 @@ impl Agents {
             };
             let mut holding = former.remove(&address).unwrap_or_default();
             if holding.batches.is_empty() && self.used.contains_key(id) {
-                holding.next_review = requested;
+                holding.reviews.ask_now();
             }
             self.holdings.insert(address, holding);
         }
@@ -211,7 +217,12 @@ impl Host {
     pub(super) fn visit_agents(&mut self, effects: &mut Vec<Effect>) {
         if self.needs_list() && self.agents.next_list <= self.now {
             self.agents.requested = Some(self.now);
-            effects.push(Effect::ListAgents);
+            let max_age = if self.recovery.is_active() {
+                Duration::ZERO
+            } else {
+                MAX_LIST_AGE
+            };
+            effects.push(Effect::ListAgents { max_age });
         }
         if self
             .agents
@@ -225,7 +236,7 @@ impl Host {
         self.recovery.end_if_due(&self.agents, self.now);
     }
 
-    pub(super) fn agents_listed(&mut self, list: Option<(GetAgents, Vec<QuotaConfig>)>) {
+    pub(super) fn agents_listed(&mut self, list: Option<Arc<AgentList>>) {
         let (now, agents) = (self.now, &mut self.agents);
         let requested = agents.requested.take().unwrap_or(now);
         let interval = if self.recovery.is_active() {
@@ -234,12 +245,12 @@ impl Host {
             LIST_INTERVAL
         };
         agents.next_list = now + interval + Duration::from_millis(agents.all().count() as u64);
-        let Some((list, quotas)) = list else {
+        let Some(list) = list else {
             // Without a list, a batch waits for no other agent, and only its timeout ends the recovery.
             return self.tell_stuck_batches();
         };
-        agents.set_list(list, requested);
-        agents.quotas = quotas;
+        agents.set_list(&list, requested.saturating_sub(MAX_LIST_AGE));
+        agents.quotas = list.quotas.clone().unwrap_or_default();
         for (key, pool) in &mut self.pools {
             pool.choose_hold(&key.role, &self.batches, agents, now);
         }
@@ -271,12 +282,10 @@ impl Host {
                 .get(id)
                 .is_some_and(|it| it.header.is_collected)
         };
-        for (address, holding) in self
-            .agents
-            .holdings
-            .iter_mut()
-            .filter(|it| it.1.next_review <= now)
-        {
+        for (address, holding) in &mut self.agents.holdings {
+            if !holding.reviews.take_due(now) {
+                continue;
+            }
             let held = || holding.batches.iter().copied();
             let review = Review {
                 scheduler: self.config.name.clone(),
@@ -285,8 +294,8 @@ impl Host {
                     .filter(|it| is_collected(it) || is_removed(it))
                     .collect(),
             };
-            holding.next_review =
-                now + REVIEW_INTERVAL + Duration::from_millis(held().count() as u64);
+            let interval = REVIEW_INTERVAL + Duration::from_millis(held().count() as u64);
+            holding.reviews.ask_at(Some(now + interval));
             effects.push(Effect::Review(*address, review));
         }
     }
@@ -301,8 +310,11 @@ impl Host {
             return;
         };
         holding.batches = holdings.batches.keys().copied().collect();
+        holding.reviews.record_answer();
         if holding.batches.is_empty() {
-            holding.next_review = self.now + IDLE_REVIEW_INTERVAL;
+            holding
+                .reviews
+                .ask_at(Some(self.now + IDLE_REVIEW_INTERVAL));
         }
         self.begin_survey(agent, holdings.batches.keys(), effects);
         for (id, removed) in holdings.batches.into_iter().filter(|it| !it.1.is_empty()) {

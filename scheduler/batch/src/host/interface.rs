@@ -2,10 +2,11 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use extensions::results::{Found, Holdings, Review, Survey};
 use extensions::team_usage::UsageTable;
-use messages::v1::master::response::GetAgents;
+use messages::v1::master::response::get_agents;
 use messages::v1::quota::QuotaConfig;
 use messages::v1::{Offer, OfferId, TaskInfo, TaskStatus};
 use model::claims::{ClaimReport, Claims};
@@ -49,6 +50,15 @@ pub struct Usage {
     pub bytes: usize,
 }
 
+/// The master's agents and quotas.
+#[derive(Debug, Default)]
+pub struct AgentList {
+    /// Those that have not returned to a new master yet are inactive, and have no address.
+    pub agents: Vec<get_agents::Agent>,
+    /// `None` if the master has not told. It enforces its quotas all the same.
+    pub quotas: Option<Vec<QuotaConfig>>,
+}
+
 /// Something that has happened.
 #[derive(Debug)]
 pub enum Input {
@@ -57,7 +67,7 @@ pub enum Input {
     /// An event of a pool's framework.
     Framework(PoolKey, FrameworkEvent),
     /// The answer to [`Effect::ListAgents`]. `None` if the master has given none.
-    Agents(Option<(GetAgents, Vec<QuotaConfig>)>),
+    Agents(Option<Arc<AgentList>>),
     /// The answer to [`Effect::Review`].
     Holdings(SocketAddr, Holdings),
     /// The answer to [`Effect::Survey`].
@@ -95,7 +105,10 @@ pub enum Effect {
     /// Makes a call of a pool's framework.
     Call(PoolKey, Call),
     /// Asks the master for its agents and quotas.
-    ListAgents,
+    ListAgents {
+        /// Maximum age of a list that the process has already.
+        max_age: Duration,
+    },
     /// Tells an agent which results to keep.
     Review(SocketAddr, Review),
     /// Asks an agent for what has run.

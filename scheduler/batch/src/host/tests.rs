@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use extensions::results::{End, Found, FoundTask, Holdings, Review};
-use messages::v1::master::response::{GetAgents, get_agents};
+use messages::v1::master::response::get_agents;
 use messages::v1::task_status::{Reason, Source};
 use messages::v1::{self, Offer, TaskInfo, TaskState};
 use model::claims::{PREEMPTED_FOR_LABEL, REPEATED_LABEL, has_label};
@@ -175,13 +175,11 @@ impl Site {
             ..Default::default()
         };
         let agents = used.map(agent).into_iter().collect();
-        self.input(Input::Agents(Some((
-            GetAgents {
-                agents,
-                ..Default::default()
-            },
-            Vec::new(),
-        ))));
+        let list = AgentList {
+            agents,
+            quotas: None,
+        };
+        self.input(Input::Agents(Some(list.into())));
     }
 
     fn offer(&mut self, count: usize) -> Vec<TaskInfo> {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use group_network::HostName;
+use extensions::networks::HostName;
 use scheduler_core::spec::FIRST_UNPRIVILEGED_PORT;
 use serde_json::json;
 

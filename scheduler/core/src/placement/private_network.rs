@@ -11,15 +11,17 @@ use crate::state::State;
 pub(super) fn requests(parts: &TaskParts<'_>) -> Vec<NetworkInfo> {
     let (spec, name) = (&parts.revision.spec, parts.name);
     let groups = spec.networks(name).flat_map(|it| it.network_name());
-    let mut requests: Vec<_> = groups.map(|it| group_network::request(&it)).collect();
+    let mut requests: Vec<_> = groups
+        .map(|it| extensions::networks::request(&it))
+        .collect();
     if let Some(own) = requests.first_mut() {
         for port in spec.task.ports.iter().filter(|it| it.loopback) {
             for protocol in port.protocols() {
-                group_network::open_to_machine(own, protocol, port.container);
+                extensions::networks::open_to_machine(own, protocol, port.container);
             }
         }
         for host in spec.host_names(name) {
-            group_network::add_own_name(own, &host);
+            extensions::networks::add_own_name(own, &host);
         }
     }
     requests

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 
-use group_network::{HostName, List};
+use extensions::networks::{HostName, List};
 use model::TaskId;
 
 use crate::state::{GroupNetwork, Instance, NetworkFault, Obstacle, Workload};

@@ -220,7 +220,7 @@ impl Scheduler {
             Timer::CheckSpread => {
                 rebalancing::request_check(&self.store, &self.session, &mut self.agents, turn)
             }
-            Timer::Router(agent) => self.network_handler().expire(agent),
+            Timer::Router(agent) => self.network_handler().expire(agent, turn.env.now),
             Timer::SearchCopies => self.descriptions.want_list(),
             Timer::ListAgents | Timer::ReportsDue | Timer::Describe(_) | Timer::ImageRequests => {}
         }
@@ -236,8 +236,6 @@ impl Scheduler {
             self.failures.shift(step);
             self.ports.shift(step);
             self.routers.shift(step);
-            self.descriptions.shift(step);
-            self.images.shift(step);
             self.launch_queue.shift(step);
         }
         if self.clock.was_paused(turn.timers.next_due(), turn.now) {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use extensions::descriptions::{Describe, Described};
 use extensions::images::{Release, Released, Resolve, Resolved};
 use extensions::team_usage::UsageTable;
 use messages::v1::master::response::get_agents;
@@ -14,7 +15,6 @@ use messages::v1::{InverseOffer, Offer, OfferId, Task, TaskStatus};
 use model::claims::{ClaimReport, Claims};
 use model::uploads::Upload;
 use model::{AgentId, FrameworkId, TaskId};
-use transfers::descriptions::{Describe, Described};
 
 use super::{CheckId, Groups, ProbeRequest, ProbeResult};
 use crate::access::Client;
@@ -61,7 +61,7 @@ pub enum Input {
     /// The answer of the proxy with this task to [`Effect::Route`]. `None` if it has stopped answering.
     ProxyReported(TaskId, Option<Report>),
     /// The answer of the agent at this address to [`Effect::UpdateNetworks`]. `None` if it has no actor for that.
-    NetworksReported(SocketAddr, Option<group_network::Report>),
+    NetworksReported(SocketAddr, Option<extensions::networks::Report>),
     /// The answer of the agent at this address to [`Effect::Describe`]. `None` if it has no actor for that.
     Described(SocketAddr, Option<Described>),
     /// An answer of the agent at this address to [`Effect::ResolveImage`].
@@ -124,7 +124,7 @@ pub enum Effect {
     /// Sends the address lists to the proxies, now and whenever one connects anew.
     Route(Routing),
     /// Sends lists of private networks, or only a question, to the agent at this address.
-    UpdateNetworks(SocketAddr, group_network::Update),
+    UpdateNetworks(SocketAddr, extensions::networks::Update),
 }
 
 /// A task on its agent.

@@ -127,7 +127,7 @@ impl Scheduler {
         // These steps change the workload, and so come before its plan, which only reads it.
         runs::advance(store, name, turn);
         volumes::discard_wiped(store, name, turn.now);
-        images::release_files(store, &mut self.images, name, turn);
+        images::release_files(store, &mut self.images, name);
         let mut wait = rollouts::start_unless_waiting(store, name, turn.now);
         if let Some(Wait::Image(progress)) = &mut wait {
             self.images.progress(name).clone_into(progress);

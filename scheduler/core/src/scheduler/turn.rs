@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use messages::v1::TaskState;
 use model::AgentId;
@@ -86,6 +87,14 @@ impl Turn<'_, '_> {
         if !tasks.is_empty() {
             self.effects.push(Effect::Reconcile(tasks));
         }
+    }
+
+    /// Sets a timer to a time of the monotonic clock, or cancels it.
+    pub(crate) fn wake_at(&mut self, timer: Timer, time: Option<Duration>) {
+        // Timestamps are rounded down to milliseconds, and the timer must not fire early.
+        let left = |time: Duration| time.saturating_sub(self.env.now) + Duration::from_millis(1);
+        self.timers
+            .set(timer, time.map(|time| self.now + left(time)));
     }
 
     /// Asks the master for all tasks that it knows.

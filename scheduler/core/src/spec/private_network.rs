@@ -1,6 +1,6 @@
 //! The part of a definition that puts its tasks into the private network of their group.
 
-use group_network::{GroupName, HostName, MAX_FURTHER_NETWORKS, ValueError};
+use extensions::networks::{GroupName, HostName, MAX_FURTHER_NETWORKS, ValueError};
 use serde::{Deserialize, Serialize};
 
 use super::{Engine, HostPort, Network, Port, PortRef, Probe, Problem, Spec, Task};

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
-use group_network::{
+use extensions::networks::{
     HostName, List, MAX_MACHINES, MAX_MEMBERS, MAX_SERVICES, Obstacle, PublicKey, Service, Subnet,
 };
 use model::{ExecutorId, TaskId};

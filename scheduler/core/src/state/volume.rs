@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
+use extensions::descriptions::Description;
+pub use extensions::descriptions::Successor;
 use serde::{Deserialize, Serialize};
-use transfers::descriptions::Description;
-pub use transfers::descriptions::Successor;
 
 use super::{Agent, Instance, State, VolumeMove};
 use crate::spec::{GroupVolume, PLACEHOLDER_PATH, Task, stable_hash};

@@ -5,7 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
+use std::time::Duration;
 
+use extensions::exchange::{Exchange, Intervals};
 use extensions::team_usage::{Item, Measured, UsageTable, megabytes};
 use model::teams;
 
@@ -23,10 +25,14 @@ const TOLERANCE_FRACTION: f64 = 0.1;
 /// The least such growth, in megabytes.
 const MIN_TOLERANCE_MEGABYTES: f64 = 64.0;
 
+/// Interval at which an agent is asked, and the time that each agent of the cluster adds to it.
+const MEASURE_INTERVAL: Duration = Duration::from_secs(8);
+const MEASURE_INTERVAL_PER_AGENT: Duration = Duration::from_millis(10);
+
 /// The measurements of all agents.
 #[derive(Debug, Default)]
 pub struct Storage {
-    measured: BTreeMap<SocketAddr, Measured>,
+    measured: BTreeMap<SocketAddr, (Exchange, Measured)>,
     baselines: BTreeMap<VolumeId, Baseline>,
 }
 
@@ -47,17 +53,36 @@ struct Grower<'a> {
 }
 
 impl Storage {
-    /// Sets the agents whose measurements count.
-    pub fn set_agents(&mut self, agents: &BTreeSet<SocketAddr>) {
-        self.measured.retain(|it, _| agents.contains(it));
+    /// Returns the time between two measurements of an agent.
+    pub fn interval(&self) -> Duration {
+        let count = u32::try_from(self.measured.len()).unwrap_or(u32::MAX);
+        MEASURE_INTERVAL + MEASURE_INTERVAL_PER_AGENT * count
+    }
+
+    /// Sets the agents whose measurements count. Returns those that must be asked now.
+    pub fn ask(&mut self, agents: &BTreeSet<SocketAddr>, now: Duration) -> Vec<SocketAddr> {
+        self.measured.retain(|agent, _| agents.contains(agent));
+        let (interval, mut due) = (self.interval(), Vec::new());
         for agent in agents {
-            self.measured.entry(*agent).or_default();
+            let new = || {
+                (
+                    Exchange::new(Intervals::constant(interval, interval)),
+                    Measured::default(),
+                )
+            };
+            let (exchange, _) = self.measured.entry(*agent).or_insert_with(new);
+            if exchange.take_due(now) {
+                exchange.ask_at(Some(now + interval));
+                due.push(*agent);
+            }
         }
+        due
     }
 
     /// Records the measurement of one of those agents.
     pub fn record(&mut self, agent: SocketAddr, measured: Measured) {
-        if let Some(latest) = self.measured.get_mut(&agent) {
+        if let Some((exchange, latest)) = self.measured.get_mut(&agent) {
+            exchange.record_answer();
             *latest = measured;
         }
     }
@@ -77,7 +102,11 @@ impl Storage {
                 }
             }
         }
-        for (role, bytes) in self.measured.values().flat_map(|it| &it.results) {
+        for (role, bytes) in self
+            .measured
+            .values()
+            .flat_map(|(_, measured)| &measured.results)
+        {
             if let Some(usage) = teams::of_role(role).and_then(|it| table.get_mut(it)) {
                 usage.stored.results += megabytes(*bytes);
             }
@@ -146,7 +175,7 @@ impl Storage {
 
     /// Returns the megabytes of a copy. Only its own agent can report them.
     fn size(&self, agent: Option<SocketAddr>, copy: &VolumeId) -> Option<f64> {
-        let bytes = self.measured.get(&agent?)?.volumes.get(copy.as_str())?;
+        let bytes = self.measured.get(&agent?)?.1.volumes.get(copy.as_str())?;
         Some(megabytes(*bytes))
     }
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use extensions::descriptions::{Describe, Described, Description};
 use extensions::images::{Release, Released};
 use messages::v1::master::response::get_agents;
 use messages::v1::offer::Operation;
@@ -23,7 +24,6 @@ use scheduler_core::request::{Answer, Change, Expect, Request};
 use scheduler_core::spec::{Command, Count, Job, Kind, Service, Spec, Task};
 use scheduler_core::state::{DeploymentId, Outcome, Workload};
 use scheduler_core::{Config, Effect, Input, Name, Scheduler, Timestamp};
-use transfers::descriptions::{Describe, Described, Description};
 
 use crate::registry::Registry;
 use crate::routers::{self, Router};
@@ -147,7 +147,7 @@ pub(crate) fn config() -> Config {
         role: Role::parse("apps").unwrap(),
         principal: None,
         proxy: ProxyConfig::default(),
-        network_subnet: group_network::Subnet::DEFAULT,
+        network_subnet: extensions::networks::Subnet::DEFAULT,
         launch_timeout: Duration::from_secs(300),
         refuse_secrets: None,
         groups: Default::default(),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use group_network::{List, Obstacle as Lack};
+use extensions::networks::{List, Obstacle as Lack};
 use messages::v1::TaskInfo;
 use scheduler_core::request::{Change, Request};
 use scheduler_core::spec::{
@@ -105,8 +105,8 @@ fn members_reach_each_other_by_name_and_nothing_is_published() {
     );
     let networks = app.container.unwrap().network_infos;
     assert_eq!(networks[0].port_mappings, []);
-    let mut request = group_network::request(&"shop".parse().unwrap());
-    group_network::add_own_name(&mut request, &"app".parse().unwrap());
+    let mut request = extensions::networks::request(&"shop".parse().unwrap());
+    extensions::networks::add_own_name(&mut request, &"app".parse().unwrap());
     assert_eq!(networks[1], request);
     assert_eq!(reached(&cluster, "a1", "db"), ["db"]);
     assert_eq!(list(&cluster, "a0"), list(&cluster, "a1"));

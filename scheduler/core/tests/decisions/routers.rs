@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
-use group_network::{GroupName, GroupReport, List, Obstacle, Report, Update};
+use extensions::networks::{GroupName, GroupReport, List, Obstacle, Report, Update};
 use scheduler_core::Input;
 
 #[derive(Default)]

@@ -170,7 +170,7 @@ fn only_a_volume_that_keeps_growing_above_the_limit_loses_its_writers() {
     ];
     deploy_all(&mut cluster, services);
     let (mut storage, agent) = (Storage::default(), address("a0"));
-    storage.set_agents(&[agent].into());
+    storage.ask(&[agent].into(), std::time::Duration::ZERO);
     for (data, logs, running) in [
         (10, 80, 2),
         // The team is told first, however far it is above its limit.

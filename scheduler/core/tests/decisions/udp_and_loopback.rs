@@ -89,7 +89,7 @@ fn a_loopback_port_leads_to_the_container_and_has_no_other_number() {
     let container = cluster.running[instance.task_id.as_str()].container.clone();
     let networks = container.unwrap().network_infos;
     assert_eq!(networks[0].port_mappings, []);
-    let opened: Vec<_> = group_network::machine_ports(&networks[1]).collect();
+    let opened: Vec<_> = extensions::networks::machine_ports(&networks[1]).collect();
     assert_eq!(opened, [("tcp", "5432")]);
 
     let (mut mapped, mut open) = (local(7000), local(7000));

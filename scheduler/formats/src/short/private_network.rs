@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use group_network::HostName;
+use extensions::networks::HostName;
 use scheduler_core::Name;
 use scheduler_core::spec::{
     Command, Container, Engine, HostPort, ImageRules, Network, PrivateNetwork, Problem, Task,

@@ -1,6 +1,6 @@
 //! The words for a private network that may not work.
 
-use group_network::probe::{PORT, TUNNEL_PORTS};
+use extensions::networks::probe::{PORT, TUNNEL_PORTS};
 use scheduler_core::state::NetworkFault;
 
 pub(super) fn summary(fault: &NetworkFault) -> String {

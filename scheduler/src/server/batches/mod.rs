@@ -5,6 +5,7 @@ pub(super) mod metrics;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use client::cluster::Cluster;
 use daemon::{Batch, BatchActor};
@@ -151,17 +152,17 @@ impl Batches {
         }
     }
 
-    fn list_agents(&self, context: &mut Context<'_, Self>) {
+    fn list_agents(&self, max_age: Duration, context: &mut Context<'_, Self>) {
         let cluster = Cluster::on(
             context.node().clone(),
             &self.master,
             self.settings.authorization(),
         );
-        let list = async move { tokio::join!(cluster.agents(), cluster.quotas()) };
-        context.run(list, |batches, (agents, quotas), context| {
-            let agents = agents.inspect_err(|error| debug!(%error, "can't list the agents"));
-            let list = agents.ok().map(|it| (it, quotas.unwrap_or_default()));
-            batches.feed(Input::Agents(list), context);
+        let (shared, now) = (self.view.agents.clone(), context.now());
+        let list = async move { shared.get(&cluster, max_age, now).await };
+        context.run(list, |batches, list, context| {
+            let list = list.inspect_err(|error| debug!(%error, "can't list the agents"));
+            batches.feed(Input::Agents(list.ok()), context);
         });
     }
 
@@ -267,7 +268,7 @@ impl BatchActor for Batches {
                 _ = self.replies.remove(&number).map(|it| it.send(answer))
             }
             Effect::Call(pool, call) => self.call(pool, call, context),
-            Effect::ListAgents => self.list_agents(context),
+            Effect::ListAgents { max_age } => self.list_agents(max_age, context),
             Effect::Review(agent, review) => context.send(&Pid::new(results::ACTOR, agent), review),
             Effect::Survey(agent, survey) => context.send(&Pid::new(results::ACTOR, agent), survey),
         }

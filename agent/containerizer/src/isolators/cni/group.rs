@@ -29,7 +29,7 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use agent_network::{Applicant, Handle, Routers};
-use group_network::{NETWORK, own_names, requested_group};
+use extensions::networks::{NETWORK, own_names, requested_group};
 use messages::v1::NetworkInfo;
 
 use super::result::Addressing;

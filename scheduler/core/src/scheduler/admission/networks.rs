@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use group_network::MAX_SERVICES;
-use group_network::probe::TUNNEL_PORTS;
+use extensions::networks::MAX_SERVICES;
+use extensions::networks::probe::TUNNEL_PORTS;
 
 use super::{Admission, Edits, invalid};
 use crate::Name;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use group_network::probe::{self, TUNNEL_PORTS};
+use extensions::networks::probe::{self, TUNNEL_PORTS};
 
 use super::{Admission, Edits, invalid};
 use crate::proxy::{Protocol, PublishedPort};

@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use extensions::descriptions::{Described, Description};
 use model::resources::Resource;
-use transfers::descriptions::{Described, Description};
 
 use super::{restore, volume_requests};
 use crate::VolumeId;
@@ -63,7 +63,7 @@ impl DescriptionHandler<'_> {
                 self.correct(&volume.name, &copy, description, turn);
             }
         }
-        self.descriptions.record(address, described, turn.now);
+        self.descriptions.record(address, described, turn.env.now);
     }
 
     fn correct(

@@ -142,12 +142,7 @@ pub(crate) fn task_started(store: &mut Store, workload: &Workload, task: &TaskId
 }
 
 /// Lets the agents remove the files of a workload's containers that no task will get again.
-pub(crate) fn release_files(
-    store: &mut Store,
-    requests: &mut ImageRequests,
-    name: &Name,
-    turn: &Turn<'_, '_>,
-) {
+pub(crate) fn release_files(store: &mut Store, requests: &mut ImageRequests, name: &Name) {
     let workload = store
         .workloads
         .get(name)
@@ -157,7 +152,7 @@ pub(crate) fn release_files(
             .edit(name)
             .and_then(|it| it.container_files.remove(&id));
         if let Some(agent) = files.and_then(|it| it.address) {
-            requests.release(agent, id, turn.now);
+            requests.release(agent, id);
         }
     }
 }

@@ -6,9 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::time::Duration;
 
-use group_network::probe::TUNNEL_PORTS;
-use group_network::{HostName, List, MAX_SERVICES, Report, Subnet};
+use extensions::networks::probe::TUNNEL_PORTS;
+use extensions::networks::{HostName, List, MAX_SERVICES, Report, Subnet};
 use model::{AgentId, TaskId};
 
 use crate::scheduler::Turn;
@@ -80,8 +81,8 @@ impl NetworkHandler<'_> {
     }
 
     /// Handles the timer of an agent.
-    pub(crate) fn expire(&mut self, address: SocketAddr) {
-        self.routers.expire(address);
+    pub(crate) fn expire(&mut self, address: SocketAddr, now: Duration) {
+        self.routers.expire(address, now);
         self.note_support(address);
     }
 

@@ -8,28 +8,27 @@ use std::mem;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use extensions::descriptions::{Describe, Described, Description};
+use extensions::exchange::{Exchange, Intervals, Status};
 use model::AgentId;
-use transfers::descriptions::{Describe, Described, Description};
 
 use super::{Agents, ListState, Presence, Store};
-use crate::scheduler::{Changed, ClockStep, Effect, Timer, Turn};
+use crate::VolumeId;
+use crate::scheduler::{Changed, Effect, Timer, Turn};
 use crate::state::{Agent, CopyState, Volume, VolumeCopy, VolumeName};
-use crate::{Timestamp, VolumeId};
 
-/// Time without an answer after which an agent counts as silent. Those of Apache Mesos never answer.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
-
-/// The first and the longest interval at which a request is repeated.
-const RETRY_INTERVALS: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(10));
-
-/// Interval at which an agent without descriptions is asked again, since it may have been upgraded.
-const UPGRADE_INTERVAL: Duration = Duration::from_secs(600);
+/// The intervals of the requests that launches wait for. Agents of Apache Mesos never answer.
+pub(super) const INTERVALS: Intervals = Intervals {
+    first_retry: Duration::from_millis(500),
+    max_retry: Duration::from_secs(10),
+    timeout: Duration::from_secs(4),
+};
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Descriptions {
     /// The scheduler's name.
     scheduler: String,
-    agents: BTreeMap<SocketAddr, Exchange>,
+    agents: BTreeMap<SocketAddr, Asked>,
     /// The volumes with a copy whose agent has not confirmed its description.
     unconfirmed: BTreeSet<VolumeName>,
     /// The copies that some scheduler has created, and that the state doesn't have.
@@ -40,24 +39,12 @@ pub(crate) struct Descriptions {
     changes: BTreeSet<Changed>,
 }
 
-/// The requests to one agent, and its answers.
-#[derive(Debug, Clone, Default)]
-struct Exchange {
-    answer: Option<Answer>,
-    /// The latest request.
-    sent: Option<Describe>,
-    /// Time of the first request without an answer.
-    waiting_since: Option<Timestamp>,
-    is_silent: bool,
-    /// Time from which the latest request is repeated, and the interval before it.
-    retry: (Timestamp, Duration),
-}
-
-#[derive(Debug, Clone, PartialEq)]
-enum Answer {
-    Copies(Described),
-    /// The agent is of an earlier release.
-    Unsupported,
+/// The latest request to one agent, and its latest answer.
+#[derive(Debug, Clone)]
+struct Asked {
+    exchange: Exchange,
+    request: Describe,
+    answer: Option<Described>,
 }
 
 impl Descriptions {
@@ -118,27 +105,26 @@ impl Descriptions {
         &mut self,
         address: SocketAddr,
         described: Option<Described>,
-        now: Timestamp,
+        now: Duration,
     ) {
-        let Some(exchange) = self.agents.get_mut(&address) else {
+        let Some(asked) = self.agents.get_mut(&address) else {
             return;
         };
-        if described.is_none() {
-            exchange.retry.0 = now + UPGRADE_INTERVAL;
+        let before = asked.exchange.status();
+        match described {
+            Some(_) => asked.exchange.record_answer(),
+            None => asked.exchange.record_unsupported(now),
         }
-        let answer = Some(described.map_or(Answer::Unsupported, Answer::Copies));
-        if mem::take(&mut exchange.is_silent) || exchange.answer != answer {
+        if asked.exchange.status() != before || asked.answer != described {
             self.changes.insert(Changed::Descriptions);
         }
-        (exchange.answer, exchange.waiting_since) = (answer, None);
+        asked.answer = described;
     }
 
     /// Returns an agent's entry for a copy, if it has said that it has the copy.
     fn stored(&self, address: SocketAddr, id: &VolumeId) -> Option<&Option<Description>> {
-        match self.agents.get(&address)?.answer.as_ref()? {
-            Answer::Copies(described) => described.copies.get(id.as_str()),
-            Answer::Unsupported => None,
-        }
+        let answer = self.agents.get(&address)?.answer.as_ref()?;
+        answer.copies.get(id.as_str())
     }
 
     fn is_confirmed(&self, address: SocketAddr, id: &VolumeId, wanted: &Description) -> bool {
@@ -148,8 +134,13 @@ impl Descriptions {
 
     /// Returns whether an agent has timed out, or has no descriptions.
     fn cannot_answer(&self, address: SocketAddr) -> bool {
-        let exchange = self.agents.get(&address);
-        exchange.is_some_and(|it| it.is_silent || it.answer == Some(Answer::Unsupported))
+        let asked = self.agents.get(&address);
+        asked.is_some_and(|asked| asked.exchange.has_failed())
+    }
+
+    fn is_unsupported(&self, address: SocketAddr) -> bool {
+        let asked = self.agents.get(&address);
+        asked.is_some_and(|asked| asked.exchange.status() == Status::Unsupported)
     }
 
     /// Returns whether all copies within reach have told what they are, as far as they can.
@@ -178,14 +169,12 @@ impl Descriptions {
         if self.is_confirmed(address, &copy.id, &volume.describe(copy, &self.scheduler)) {
             return false;
         }
-        let answer = self.agents.get(&address).and_then(|it| it.answer.as_ref());
-        match answer {
+        let asked = self.agents.get(&address);
+        match asked.and_then(|asked| asked.answer.as_ref()) {
             _ if !copy.is_current() => may_answer(copy, agents) && !self.cannot_answer(address),
-            Some(Answer::Unsupported) => false,
+            _ if self.is_unsupported(address) => false,
             // Generation 1 replaces no copy, so tasks need not wait until its description is written. The disk may be full.
-            Some(Answer::Copies(_)) => {
-                copy.generation > 1 || self.stored(address, &copy.id).is_none()
-            }
+            Some(_) => copy.generation > 1 || self.stored(address, &copy.id).is_none(),
             None => copy.is_described || !self.cannot_answer(address),
         }
     }
@@ -231,56 +220,32 @@ impl Descriptions {
             }
         }
         for (address, request) in requests {
-            let exchange = self.agents.entry(address).or_default();
-            if exchange.send(address, request, turn) {
-                self.changes.insert(Changed::Descriptions);
-            }
+            self.ask(address, request, turn);
         }
     }
 
-    pub(crate) fn shift(&mut self, step: ClockStep) {
-        for exchange in self.agents.values_mut() {
-            let times = exchange
-                .waiting_since
-                .iter_mut()
-                .chain([&mut exchange.retry.0]);
-            times.for_each(|it| *it = step.apply(*it));
+    /// Sends a request if it is new, or due again.
+    fn ask(&mut self, address: SocketAddr, request: Describe, turn: &mut Turn<'_, '_>) {
+        let asked = self.agents.entry(address).or_insert_with(|| Asked {
+            exchange: Exchange::new(INTERVALS),
+            request: Describe::default(),
+            answer: None,
+        });
+        if asked.request != request && asked.exchange.status() != Status::Unsupported {
+            asked.exchange.ask_now();
         }
+        if asked.exchange.take_due(turn.env.now) {
+            asked.request = request.clone();
+            turn.effects.push(Effect::Describe(address, request));
+        }
+        if asked.exchange.check_timeout(turn.env.now) {
+            self.changes.insert(Changed::Descriptions);
+        }
+        turn.wake_at(Timer::Describe(address), asked.exchange.next_time());
     }
 
     pub(crate) fn take_changes(&mut self) -> BTreeSet<Changed> {
         mem::take(&mut self.changes)
-    }
-}
-
-impl Exchange {
-    /// Sends a request if it is new or due again. Returns whether the agent has just become silent.
-    fn send(&mut self, address: SocketAddr, request: Describe, turn: &mut Turn<'_, '_>) -> bool {
-        let is_new =
-            self.sent.as_ref() != Some(&request) && self.answer != Some(Answer::Unsupported);
-        if is_new || self.retry.0 <= turn.now {
-            let (first, longest) = RETRY_INTERVALS;
-            let interval = if is_new {
-                first
-            } else {
-                (self.retry.1 * 2).min(longest)
-            };
-            self.retry = (turn.now + interval, interval);
-            self.waiting_since.get_or_insert(turn.now);
-            self.sent = Some(request.clone());
-            turn.effects.push(Effect::Describe(address, request));
-        }
-        let timeout = self
-            .waiting_since
-            .filter(|_| !self.is_silent)
-            .map(|it| it + ANSWER_TIMEOUT);
-        let has_timed_out = timeout.is_some_and(|it| it <= turn.now);
-        self.is_silent |= has_timed_out;
-        let next = timeout
-            .filter(|_| !has_timed_out)
-            .map_or(self.retry.0, |it| it.min(self.retry.0));
-        turn.timers.set(Timer::Describe(address), next);
-        has_timed_out
     }
 }
 

@@ -5,21 +5,22 @@ use std::mem;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use extensions::exchange::{Exchange, Intervals, Status};
 use extensions::images::{FilesId, Login, Mode, Outcome, Release, Released, Resolve, Resolved};
 
-use crate::scheduler::{Changed, ClockStep, Effect, Timer, Turn};
-use crate::{Name, Timestamp, Version};
+use crate::scheduler::{Changed, Effect, Timer, Turn};
+use crate::{Name, Version};
 
-/// Time between the repetitions of a question.
-const QUESTION_INTERVAL: Duration = Duration::from_secs(2);
+/// The intervals of a question. When it times out, another agent is asked.
+const QUESTION_INTERVALS: Intervals =
+    Intervals::constant(Duration::from_secs(2), Duration::from_secs(6));
 
-/// Number of unanswered repetitions after which another agent is asked, and after which nobody waits for this one.
-const SILENT_AFTER: u32 = 3;
-const HOPELESS_AFTER: u32 = 15;
+/// Time without an answer after which nobody waits for an agent.
+const HOPELESS_AFTER: Duration = Duration::from_secs(30);
 
-/// Time between the repetitions of a release, and their maximum number. After a day, the agent is left to itself.
-const RELEASE_INTERVAL: Duration = Duration::from_secs(30);
-const MAX_RELEASES: u32 = 2880;
+/// The intervals of a release. When it times out, the agent is left to itself.
+const RELEASE_INTERVALS: Intervals =
+    Intervals::constant(Duration::from_secs(30), Duration::from_secs(24 * 3600));
 
 /// A question about an image. The workloads of a deployment share the answers to equal ones.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,17 +47,15 @@ pub(crate) enum Reply {
 struct Asked {
     id: u64,
     outcome: Outcome,
-    unanswered: u32,
-    due: Timestamp,
+    exchange: Exchange,
     /// Whether the present round has needed it.
     is_needed: bool,
 }
 
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 struct Releasing {
     ids: BTreeSet<FilesId>,
-    repetitions: u32,
-    due: Timestamp,
+    exchange: Exchange,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -81,13 +80,11 @@ impl ImageRequests {
         let asked = asked.or_insert_with(|| Asked {
             id: turn.env.uuid().as_u128() as u64,
             outcome: Outcome::Pending(String::new()),
-            unanswered: 0,
-            due: turn.now,
+            exchange: Exchange::new(QUESTION_INTERVALS),
             is_needed: true,
         });
         asked.is_needed = true;
-        if matches!(asked.outcome, Outcome::Pending(_)) && asked.due <= turn.now {
-            (asked.unanswered, asked.due) = (asked.unanswered + 1, turn.now + QUESTION_INTERVAL);
+        if asked.exchange.take_due(turn.env.now) {
             let request = Resolve {
                 id: asked.id,
                 image: question.image.clone(),
@@ -97,9 +94,12 @@ impl ImageRequests {
             };
             turn.effects.push(Effect::ResolveImage(agent, request));
         }
-        match asked.unanswered {
-            count if count > HOPELESS_AFTER => Reply::Hopeless,
-            count if count > SILENT_AFTER => Reply::Silent,
+        asked.exchange.check_timeout(turn.env.now);
+        match asked.exchange.status() {
+            Status::Silent if asked.exchange.silence(turn.env.now) >= HOPELESS_AFTER => {
+                Reply::Hopeless
+            }
+            Status::Silent => Reply::Silent,
             _ => Reply::Answered(asked.outcome.clone()),
         }
     }
@@ -108,15 +108,21 @@ impl ImageRequests {
         let is_open = |it: &Asked| it.id == answer.id && matches!(it.outcome, Outcome::Pending(_));
         let mut all = self.asked.iter_mut();
         if let Some((_, asked)) = all.find(|(key, it)| key.0 == agent && is_open(it)) {
-            (asked.outcome, asked.unanswered) = (answer.outcome, 0);
+            asked.exchange.record_answer();
+            if !matches!(answer.outcome, Outcome::Pending(_)) {
+                asked.exchange.ask_at(None);
+            }
+            asked.outcome = answer.outcome;
         }
     }
 
     /// Has an agent remove files.
-    pub(crate) fn release(&mut self, agent: SocketAddr, id: FilesId, now: Timestamp) {
-        let releasing = self.releasing.entry(agent).or_default();
-        releasing.ids.insert(id);
-        (releasing.repetitions, releasing.due) = (0, now);
+    pub(crate) fn release(&mut self, agent: SocketAddr, id: FilesId) {
+        let former = self.releasing.remove(&agent);
+        let mut ids = former.map(|former| former.ids).unwrap_or_default();
+        ids.insert(id);
+        let exchange = Exchange::new(RELEASE_INTERVALS);
+        self.releasing.insert(agent, Releasing { ids, exchange });
     }
 
     pub(crate) fn record_release(&mut self, agent: SocketAddr, Released(ids): &Released) {
@@ -136,32 +142,24 @@ impl ImageRequests {
 
     /// Sends the releases that are due, and sets the timer for the next repetition of any request.
     pub(crate) fn send(&mut self, turn: &mut Turn<'_, '_>) {
-        self.releasing
-            .retain(|_, it| !it.ids.is_empty() && it.repetitions < MAX_RELEASES);
-        for (agent, it) in self.releasing.iter_mut().filter(|it| it.1.due <= turn.now) {
-            (it.repetitions, it.due) = (it.repetitions + 1, turn.now + RELEASE_INTERVAL);
-            turn.effects
-                .push(Effect::ReleaseFiles(*agent, Release(it.ids.clone())));
+        let now = turn.env.now;
+        self.releasing.retain(|_, releasing| {
+            !releasing.ids.is_empty() && !releasing.exchange.check_timeout(now)
+        });
+        for (agent, releasing) in &mut self.releasing {
+            if releasing.exchange.take_due(now) {
+                let release = Release(releasing.ids.clone());
+                turn.effects.push(Effect::ReleaseFiles(*agent, release));
+            }
         }
-        let open = self
-            .asked
-            .values()
-            .filter(|it| matches!(it.outcome, Outcome::Pending(_)));
-        let times = open
-            .map(|it| it.due)
-            .chain(self.releasing.values().map(|it| it.due));
-        turn.timers.set(Timer::ImageRequests, times.min());
+        let questions = self.asked.values().map(|asked| &asked.exchange);
+        let releases = self.releasing.values().map(|releasing| &releasing.exchange);
+        let times = questions.chain(releases).filter_map(Exchange::next_time);
+        turn.wake_at(Timer::ImageRequests, times.min());
     }
 
     pub(crate) fn progress(&self, name: &Name) -> &str {
         self.progress.get(name).map_or("", String::as_str)
-    }
-
-    pub(crate) fn shift(&mut self, step: ClockStep) {
-        let questions = self.asked.values_mut().map(|it| &mut it.due);
-        for due in questions.chain(self.releasing.values_mut().map(|it| &mut it.due)) {
-            *due = step.apply(*due);
-        }
     }
 
     pub(crate) fn take_changes(&mut self) -> BTreeSet<Changed> {

@@ -5,8 +5,8 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
+use extensions::networks::Subnet;
 use extensions::team_usage::{TeamUsage, UsageTable};
-use group_network::Subnet;
 use model::uploads::Upload;
 use model::{Role, teams};
 

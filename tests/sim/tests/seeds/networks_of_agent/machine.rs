@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use agent_network::{Call, Member, Names, NetworkId, Routers, Stored, Survey};
-use group_network::{List, Obstacle, Subnet};
+use extensions::networks::{List, Obstacle, Subnet};
 use model::ids::ContainerId;
 use rand::RngExt as _;
 use rand::rngs::StdRng;

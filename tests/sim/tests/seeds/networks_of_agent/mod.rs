@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, AtomicU16, Ordering};
 use std::time::Duration;
 
 use agent_network::{Applicant, Handle, Member, NetworkId};
-use group_network::{ACTOR, GroupName, List, Report, Subnet, Update};
+use extensions::networks::{ACTOR, GroupName, List, Report, Subnet, Update};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use runtime::{Actor, Context, Declaration, Node, Pid, Placement, World};

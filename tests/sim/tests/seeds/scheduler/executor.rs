@@ -223,7 +223,11 @@ impl Executor {
         }
         let task = &tasks[0];
         let networks = task.container.iter().flat_map(|it| &it.network_infos);
-        if networks.flat_map(group_network::machine_ports).count() > 0 {
+        if networks
+            .flat_map(extensions::networks::machine_ports)
+            .count()
+            > 0
+        {
             let [high, low] = facts::bridge_number(&(&task.task_id).into()).to_be_bytes();
             self.bridge_address = Some(Ipv4Addr::new(10, 231, high, low));
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use extensions::image_settings::{self, ImageSettings};
 use extensions::images::FilesId;
-use group_network::{GroupName, List};
+use extensions::networks::{GroupName, List};
 use messages::v1::{Resource, TaskInfo};
 use model::Resources;
 use model::ids::{AgentId, TaskId};

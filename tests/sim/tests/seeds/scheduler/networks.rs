@@ -1,6 +1,6 @@
 //! The scheduler's seeds in which services have private networks. All rules apply.
 
-use group_network::Report;
+use extensions::networks::Report;
 use serde_json::json;
 
 use super::bugs::misstore;

@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use agent_network::{Call, Member, Names, NetworkId, Routers, Stored, Survey};
-use group_network::{List, PublicKey, Subnet};
+use extensions::networks::{List, PublicKey, Subnet};
 use runtime::Node;
 
 use super::facts::Fact;

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use agent_network::NetworkId;
-use group_network::List;
+use extensions::networks::List;
 use model::ids::TaskId;
 use runtime::Node;
 use scheduler_core::backend::Backend;

@@ -1,7 +1,7 @@
 //! Values for the tests of this folder.
 
 use agent_network::NetworkId;
-use group_network::List;
+use extensions::networks::List;
 use serde_json::json;
 
 /// Returns a list in which `db` has an instance on each of two machines, and `web` none.

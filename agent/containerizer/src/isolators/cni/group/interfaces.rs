@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 
 use agent_network::{FurtherLink, Member};
-use group_network::Subnet;
+use extensions::networks::Subnet;
 use messages::v1::NetworkInfo;
 
 use super::rules::{REFUSE, RESOLVER, joined};
@@ -61,7 +61,9 @@ fn published_ports(requests: &[NetworkInfo]) -> Result<BTreeSet<Port>, String> {
 
 /// Returns the container's ports that only its own machine may reach.
 fn machine_ports(requests: &[NetworkInfo]) -> Result<BTreeSet<Port>, String> {
-    let ports = requests.iter().flat_map(group_network::machine_ports);
+    let ports = requests
+        .iter()
+        .flat_map(extensions::networks::machine_ports);
     let parse = |(given, port): (&str, &str)| {
         let protocol = ["tcp", "udp"].into_iter().find(|it| *it == given);
         let found = protocol.zip(port.parse().ok());
@@ -185,7 +187,7 @@ mod tests {
         ports("tcp", 65536 + 80).unwrap_err();
         let of_machine = |protocol| {
             let mut request = NetworkInfo::default();
-            group_network::open_to_machine(&mut request, protocol, 53);
+            extensions::networks::open_to_machine(&mut request, protocol, 53);
             machine_ports(&[request])
         };
         assert_eq!(of_machine("udp"), Ok([("udp", 53)].into()));

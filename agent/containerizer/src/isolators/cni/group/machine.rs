@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use agent_network::NetworkId;
-use group_network::{Obstacle, PublicKey, Subnet};
+use extensions::networks::{Obstacle, PublicKey, Subnet};
 use rustix::process::geteuid;
 use tokio::sync::OnceCell;
 

@@ -7,7 +7,7 @@ use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 use agent_network::Member;
-use group_network::Subnet;
+use extensions::networks::Subnet;
 use serde::{Deserialize, Serialize};
 
 use super::super::result::Addressing;

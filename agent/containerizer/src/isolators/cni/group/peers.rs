@@ -7,7 +7,7 @@ use std::time::Duration;
 use agent_network::NetworkId;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use group_network::{List, Machine};
+use extensions::networks::{List, Machine};
 use sha2::{Digest as _, Sha256};
 
 use super::rules::joined;

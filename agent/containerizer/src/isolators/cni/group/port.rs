@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use agent_network::{Call, Member, Names, NetworkId, Routers, Stored, Survey};
-use group_network::{List, Subnet};
+use extensions::networks::{List, Subnet};
 
 use super::super::namespace;
 use super::machine::Machine;

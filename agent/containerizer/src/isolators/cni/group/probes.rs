@@ -3,7 +3,7 @@
 use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr};
 
-use group_network::probe;
+use extensions::networks::probe;
 use tokio::net::UdpSocket;
 
 pub(super) async fn answer(mut address: SocketAddr) -> Result<(), String> {

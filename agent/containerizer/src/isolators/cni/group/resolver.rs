@@ -6,7 +6,7 @@ use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt as _;
 use std::time::Duration;
 
-use group_network::Subnet;
+use extensions::networks::Subnet;
 
 use super::super::namespace;
 use super::router::{Router, system};

@@ -19,7 +19,7 @@ use std::os::fd::AsRawFd as _;
 use std::path::{Path, PathBuf};
 
 use agent_network::{Member, NetworkId};
-use group_network::{List, Subnet};
+use extensions::networks::{List, Subnet};
 
 use super::super::{conntrack, failed, invalid, namespace};
 use super::machine::Machine;

@@ -7,7 +7,7 @@ use std::fmt::Display;
 use std::net::Ipv4Addr;
 use std::path::Path;
 
-use group_network::{List, Subnet};
+use extensions::networks::{List, Subnet};
 
 /// The address of Docker's resolver, which the settings of many images name.
 pub(super) const RESOLVER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 11);

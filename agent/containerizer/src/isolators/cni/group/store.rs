@@ -7,7 +7,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use agent_network::NetworkId;
-use group_network::List;
+use extensions::networks::List;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use group_network::List;
+use extensions::networks::List;
 use nix::net::if_::if_nametoindex;
 use tokio::time::sleep;
 

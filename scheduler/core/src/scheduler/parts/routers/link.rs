@@ -4,10 +4,13 @@
 //! know. So does the next one after any doubt about the agent's version.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::mem;
 use std::sync::Arc;
+use std::time::Duration;
 
-use group_network::{GroupName, GroupReport, List, Obstacle, PublicKey, Report, Subnet, Update};
+use extensions::exchange::{Exchange, Intervals};
+use extensions::networks::{
+    GroupName, GroupReport, List, Obstacle, PublicKey, Report, Subnet, Update,
+};
 use model::FrameworkId;
 
 use crate::Timestamp;
@@ -15,7 +18,13 @@ use crate::state::{Agent, NetworkSupport};
 
 type Changes = BTreeMap<GroupName, Option<Arc<List>>>;
 
-#[derive(Debug, Clone, Default)]
+/// The intervals of an update.
+const INTERVALS: Intervals = Intervals::constant(Duration::from_secs(5), Duration::from_secs(5));
+
+/// Interval at which an agent with lists is asked for its report while they stay the same.
+const POLL_INTERVAL: Duration = Duration::from_secs(3);
+
+#[derive(Debug, Clone)]
 pub(super) struct Link {
     pub(super) agent: Arc<Agent>,
     /// The agent's registration at the latest question about its abilities, and the time of that question.
@@ -27,9 +36,8 @@ pub(super) struct Link {
     /// The version of `held`. `None` if the agent may have others by now.
     version: Option<u64>,
     pending: Option<Pending>,
-    /// Whether to send an update even if it has no changes.
-    is_poll_due: bool,
-    is_silent: bool,
+    /// When it is due, an update is sent even if it has no changes.
+    exchange: Exchange,
     facts: Option<Facts>,
 }
 
@@ -52,9 +60,17 @@ pub(super) struct Facts {
 
 impl Link {
     pub(super) fn new(agent: &Arc<Agent>) -> Self {
+        let mut exchange = Exchange::new(INTERVALS);
+        exchange.ask_at(None);
         Self {
             agent: Arc::clone(agent),
-            ..Self::default()
+            asked: None,
+            wanted: Changes::new(),
+            held: None,
+            version: None,
+            pending: None,
+            exchange,
+            facts: None,
         }
     }
 
@@ -67,13 +83,18 @@ impl Link {
     }
 
     pub(super) fn is_silent(&self) -> bool {
-        self.is_silent
+        self.exchange.has_failed()
+    }
+
+    /// Returns the time of the next poll, repetition or timeout.
+    pub(super) fn next_time(&self) -> Option<Duration> {
+        self.exchange.next_time()
     }
 
     pub(super) fn support(&self) -> NetworkSupport {
         match self.facts.as_ref().map(|it| &it.obstacle) {
             Some(Some(obstacle)) => NetworkSupport::Missing(obstacle.clone()),
-            _ if self.is_silent => NetworkSupport::Silent,
+            _ if self.is_silent() => NetworkSupport::Silent,
             Some(None) => NetworkSupport::Present,
             None => NetworkSupport::Unknown,
         }
@@ -82,7 +103,7 @@ impl Link {
     /// Returns whether the agent answers, and lacks nothing.
     pub(super) fn is_sound(&self) -> bool {
         let is_complete = |it: &Facts| it.obstacle.is_none() && it.key.is_ok();
-        !self.is_silent && self.facts.as_ref().is_some_and(is_complete)
+        !self.is_silent() && self.facts.as_ref().is_some_and(is_complete)
     }
 
     /// Iterates over the groups whose lists the agent should have.
@@ -93,32 +114,37 @@ impl Link {
 
     pub(super) fn want(&mut self, group: &GroupName, list: Option<&Arc<List>>) {
         // An unanswered read is not repeated while the agent needs no list.
-        self.is_poll_due |= self.is_silent && self.wanted.is_empty();
+        if self.is_silent() && self.wanted.is_empty() {
+            self.poll();
+        }
         self.wanted.insert(group.clone(), list.cloned());
     }
 
     pub(super) fn poll(&mut self) {
-        self.is_poll_due = true;
+        self.exchange.ask_now();
     }
 
     /// Reads the agent's lists again before the next change.
     pub(super) fn doubt(&mut self) {
         (self.version, self.pending) = (None, None);
+        self.exchange.cancel();
     }
 
     /// Handles the link's timer: the time for the next poll, or for the answer, has passed.
-    pub(super) fn expire(&mut self) {
-        if self.pending.is_some() {
-            self.is_silent = true;
+    pub(super) fn expire(&mut self, now: Duration) {
+        self.exchange.check_timeout(now);
+        if self.pending.is_some() && self.is_silent() {
             self.version = None;
             // A late answer to a read is as good as the answer to its repetition, so that keeps its ID.
             self.pending.take_if(|it| it.changes.is_some());
         }
         // Nobody waits for a silent agent to drop a list. It does so by itself after a while.
-        if self.is_silent {
+        if self.is_silent() {
             self.wanted.retain(|_, list| list.is_some());
         }
-        self.is_poll_due = !self.wanted.is_empty();
+        if self.wanted.is_empty() {
+            self.exchange.ask_at(None);
+        }
     }
 
     /// Returns the next update, if one is due. It gets the number `id`, unless it repeats a read.
@@ -127,12 +153,19 @@ impl Link {
         id: u64,
         framework: &FrameworkId,
         subnet: Subnet,
+        now: Duration,
     ) -> Option<Update> {
+        let is_due = self.exchange.is_due(now);
         let changes = self.version.map(|_| self.changes());
         let has_work = changes.as_ref().unwrap_or(&self.wanted);
         let id = match &self.pending {
-            Some(pending) if self.is_poll_due && pending.changes.is_none() => pending.id,
-            None if self.is_poll_due || !has_work.is_empty() => id,
+            Some(pending) if is_due && pending.changes.is_none() => pending.id,
+            None if is_due || !has_work.is_empty() => id,
+            // The answer to the pending update will serve as the poll.
+            Some(_) if is_due => {
+                self.exchange.ask_at(Some(now + INTERVALS.timeout));
+                return None;
+            }
             _ => return None,
         };
         let owned = |(group, list): (&GroupName, &Option<Arc<List>>)| {
@@ -146,7 +179,8 @@ impl Link {
             changes: changes.iter().flatten().map(owned).collect(),
             wants_lists: changes.is_none(),
         };
-        (self.pending, self.is_poll_due) = (Some(Pending { id, changes }), false);
+        self.pending = Some(Pending { id, changes });
+        self.exchange.record_request(now);
         Some(update)
     }
 
@@ -162,7 +196,11 @@ impl Link {
 
     /// Records the answer to the pending update. Returns the groups about which it says something new, or `None` if it
     /// answers another update.
-    pub(super) fn record(&mut self, mut report: Report) -> Option<BTreeSet<GroupName>> {
+    pub(super) fn record(
+        &mut self,
+        mut report: Report,
+        now: Duration,
+    ) -> Option<BTreeSet<GroupName>> {
         let pending = self.pending.take_if(|it| it.id == report.id)?;
         let mut news = BTreeSet::new();
         self.version = Some(report.version);
@@ -202,15 +240,19 @@ impl Link {
             key: report.key,
             groups: report.groups,
         });
-        if mem::take(&mut self.is_silent) || self.facts != facts {
+        if self.is_silent() || self.facts != facts {
             news.extend(self.groups().cloned());
         }
         self.facts = facts;
+        self.exchange.record_answer();
+        let next_poll = self.groups().next().map(|_| now + POLL_INTERVAL);
+        self.exchange.ask_at(next_poll);
         Some(news)
     }
 
     /// Records that the agent has no actor for networks. It is asked again later.
-    pub(super) fn record_old_release(&mut self) {
+    pub(super) fn record_old_release(&mut self, now: Duration) {
+        self.exchange.record_unsupported(now);
         self.facts = Some(Facts {
             obstacle: Some(Obstacle::OldRelease),
             key: Err(Obstacle::OldRelease),

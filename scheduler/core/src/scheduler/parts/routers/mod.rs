@@ -11,7 +11,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use group_network::{GroupName, List, PublicKey, Report, Subnet};
+use extensions::networks::{GroupName, List, PublicKey, Report, Subnet};
 use model::{FrameworkId, TaskId};
 
 use super::{KnownAgent, set_member};
@@ -20,12 +20,6 @@ use crate::scheduler::{Changed, ClockStep, Effect, Timer, Turn};
 use crate::state::{Agent, GroupNetwork, NetworkFault, NetworkSupport, Shortage, State};
 use crate::{Name, Timestamp};
 use link::Link;
-
-/// Time for an agent to answer.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// Interval at which an agent with lists is asked for its report while they stay the same.
-const POLL_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Time after which an agent that has lacked something is asked again. Installing a program needs no restart.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -122,7 +116,8 @@ impl Routers {
         let Some(address) = known.agent.daemon() else {
             return NetworkSupport::Unknown;
         };
-        let link = self.links.entry(address).or_default();
+        let link = self.links.entry(address);
+        let link = link.or_insert_with(|| Link::new(&known.agent));
         let is_fresh = link.asked.is_some_and(|(registered, time)| {
             let is_same = link.agent.id == known.agent.id && registered == known.registered;
             is_same && (link.is_sound() || now.since(time) < RECHECK_INTERVAL)
@@ -338,12 +333,9 @@ impl Routers {
         let (was_read, was_silent) = (link.held().is_some(), link.is_silent());
         let before = (link.support(), link.is_sound(), was_silent);
         let news = if let Some(report) = report {
-            let news = link.record(report)?;
-            let next_poll = link.groups().next().map(|_| turn.now + POLL_INTERVAL);
-            turn.timers.set(Timer::Router(address), next_poll);
-            news
+            link.record(report, turn.env.now)?
         } else {
-            link.record_old_release();
+            link.record_old_release(turn.env.now);
             link.groups().cloned().collect()
         };
         if before != (link.support(), link.is_sound(), link.is_silent()) {
@@ -356,12 +348,12 @@ impl Routers {
     }
 
     /// Handles the timer of an agent.
-    pub(crate) fn expire(&mut self, address: SocketAddr) {
+    pub(crate) fn expire(&mut self, address: SocketAddr, now: Duration) {
         let Some(link) = self.links.get_mut(&address) else {
             return;
         };
         let was_silent = link.is_silent();
-        link.expire();
+        link.expire(now);
         self.due.insert(address);
         if link.is_silent() != was_silent {
             let news = link.groups().cloned().collect();
@@ -398,14 +390,13 @@ impl Routers {
         for address in mem::take(&mut self.due) {
             // IDs keep up with the clock, so that a late answer to an earlier leader matches no update of this one.
             self.last_id = (self.last_id + 1).max(turn.now.0.saturating_mul(1000));
-            let link = self.links.get_mut(&address);
-            if let Some(update) =
-                link.and_then(|it| it.next_update(self.last_id, framework, subnet))
-            {
+            let Some(link) = self.links.get_mut(&address) else {
+                continue;
+            };
+            if let Some(update) = link.next_update(self.last_id, framework, subnet, turn.env.now) {
                 turn.effects.push(Effect::UpdateNetworks(address, update));
-                turn.timers
-                    .set(Timer::Router(address), turn.now + ANSWER_TIMEOUT);
             }
+            turn.wake_at(Timer::Router(address), link.next_time());
         }
     }
 

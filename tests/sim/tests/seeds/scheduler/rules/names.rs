@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
-use group_network::{GroupName, List};
+use extensions::networks::{GroupName, List};
 use model::ids::TaskId;
 
 use super::requests::{is_due, limits_of_stop, staying};

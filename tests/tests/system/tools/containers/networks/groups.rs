@@ -7,7 +7,7 @@ use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
-use group_network::{Obstacle, probe};
+use extensions::networks::{Obstacle, probe};
 use serde_json::json;
 use tests::agent::Agent;
 use tests::cni::Networks;

@@ -16,7 +16,7 @@ use super::envelope::{BLOCK_BYTES, Envelope};
 use super::headers;
 use super::walk::{Found, walk};
 use super::{BUFFER_BYTES, ENTRY_BYTES};
-use crate::image::files::is_portable;
+use crate::entry::is_portable;
 
 /// Size of an entry's headers, unless it has a long path or extended attributes.
 const HEADERS_BYTES: u64 = 3 * BLOCK_BYTES as u64;

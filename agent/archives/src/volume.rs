@@ -28,7 +28,7 @@ const ENTRY_BYTES: u64 = 256;
 const BUFFER_BYTES: usize = 256 << 10;
 
 /// Carries out the order in the second argument.
-pub(crate) fn main() -> ExitCode {
+pub fn main() -> ExitCode {
     match serde_json::from_str(&std::env::args().nth(2).unwrap_or_default()) {
         Ok(Order::Measure(folder)) => report(measure(&folder)),
         // Rust's own standard output would look for the ends of lines.

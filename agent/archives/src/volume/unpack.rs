@@ -21,9 +21,8 @@ use transfers::{Losses, STAGED_ROOT, STAGING_FOLDER, Sender, UNFINISHED_MARK};
 use super::envelope::{self, BLOCK_BYTES, Envelope};
 use super::{ENTRY_BYTES, MAX_DEPTH, at};
 use crate::budget::Budget;
-use crate::extract::entry::{Dialect, Entry, Kind, Privileges, Sink};
-use crate::extract::tar;
-use crate::image::files::{create, is_portable, set_time};
+use crate::entry::{Dialect, Entry, Kind, Privileges, Sink, create, is_portable, set_time};
+use crate::tar;
 
 const STAGING_MODE: u32 = 0o700;
 /// Mode of a folder for which an archive has no entry.

@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use model::ExecutorId;
 use serde::{Deserialize, Serialize};
 
-use crate::{HostName, PublicKey, Subnet};
+use super::{HostName, PublicKey, Subnet};
 
 /// Maximum number of names in a network.
 pub const MAX_SERVICES: usize = 1000;

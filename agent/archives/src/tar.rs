@@ -26,12 +26,12 @@ const MODE: u32 = 0o644;
 const MAX_HEADERS_BYTES: u64 = 1 << 20;
 
 /// Returns whether a stream that starts with these bytes is a tar archive. It may be empty.
-pub(crate) fn is_start(mut head: &[u8]) -> bool {
+pub fn is_start(mut head: &[u8]) -> bool {
     Header::read(&mut head).is_ok()
 }
 
 /// Extracts an archive that is not compressed.
-pub(crate) fn unpack<S: Sink>(mut archive: impl BufRead, writer: &mut S) -> io::Result<()> {
+pub fn unpack<S: Sink>(mut archive: impl BufRead, writer: &mut S) -> io::Result<()> {
     let is_layer = S::DIALECT == Dialect::Go;
     while let Some((header, records)) = read_headers(&mut archive)? {
         if is_layer && !matches!(header.kind(), 0 | b'0'..=b'7' | b'D' | b'S') {
@@ -79,7 +79,7 @@ fn check_end(archive: impl Read) -> io::Result<()> {
 }
 
 /// Calls `visit` with each entry of a file, and with the place of its content. Reads only the headers.
-pub(crate) fn list(
+pub fn list(
     mut archive: &File,
     mut visit: impl FnMut(Entry, Range<u64>) -> io::Result<()>,
 ) -> io::Result<()> {

@@ -15,11 +15,7 @@ const HOLE_BYTES: usize = 64 << 10;
 static ZEROS: [u8; HOLE_BYTES] = [0; HOLE_BYTES];
 
 /// Writes a stream to a new file. Returns its length.
-pub(crate) fn write(
-    mut content: impl Read,
-    file: &mut File,
-    budget: &mut Budget,
-) -> io::Result<u64> {
+pub fn write(mut content: impl Read, file: &mut File, budget: &mut Budget) -> io::Result<u64> {
     let (mut piece, mut length) = (Vec::with_capacity(HOLE_BYTES), 0);
     let mut ends_with_hole = false;
     loop {
@@ -46,7 +42,7 @@ pub(crate) fn write(
 }
 
 /// Copies a file to a new one, and keeps its holes.
-pub(crate) fn copy(mut from: &File, to: &mut File) -> io::Result<()> {
+pub fn copy(mut from: &File, to: &mut File) -> io::Result<()> {
     let original = from.metadata()?;
     if original.blocks() * 512 >= original.len() {
         return io::copy(&mut from, to).map(drop);

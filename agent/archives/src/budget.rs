@@ -8,7 +8,7 @@ const UNPACKED_FREE_BYTES: u64 = 1 << 30;
 /// of ten or twenty, and logs sometimes of a hundred.
 const MAX_UNPACKED_RATIO: u64 = 200;
 /// Maximum size of a layer, packed or unpacked.
-pub(crate) const MAX_LAYER_BYTES: u64 = 200 << 30;
+pub const MAX_LAYER_BYTES: u64 = 200 << 30;
 /// Size of the holes that an image's archive may have beyond that. They take time to verify, but no space.
 const MAX_HOLES_BYTES: u64 = 500 << 30;
 /// Maximum number of files, folders and links in an archive.
@@ -16,7 +16,7 @@ const MAX_ENTRIES: u64 = 1_000_000;
 
 /// The bytes and entries that may still be unpacked from an archive.
 #[derive(Debug)]
-pub(crate) struct Budget {
+pub struct Budget {
     limit_bytes: u64,
     bytes: u64,
     holes_bytes: u64,
@@ -25,7 +25,7 @@ pub(crate) struct Budget {
 
 impl Budget {
     /// Creates the budget for an archive of `packed_bytes`.
-    pub(crate) fn of_archive(packed_bytes: u64) -> Self {
+    pub fn of_archive(packed_bytes: u64) -> Self {
         let limit_bytes = packed_bytes
             .saturating_mul(MAX_UNPACKED_RATIO)
             .max(UNPACKED_FREE_BYTES);
@@ -33,19 +33,20 @@ impl Budget {
     }
 
     /// Creates the budget for a layer of an image. Its size is only the manifest's claim.
-    pub(crate) fn of_layer(packed_bytes: u64) -> Self {
+    pub fn of_layer(packed_bytes: u64) -> Self {
         Self::of_archive(packed_bytes.min(MAX_LAYER_BYTES / MAX_UNPACKED_RATIO)).with_holes()
     }
 
     /// Adds an allowance for zeros that are not written to the disk.
-    pub(crate) fn with_holes(self) -> Self {
+    pub fn with_holes(self) -> Self {
         Self {
             holes_bytes: MAX_HOLES_BYTES,
             ..self
         }
     }
 
-    pub(crate) fn new(limit_bytes: u64, entries: u64) -> Self {
+    /// Creates a budget with these limits.
+    pub fn new(limit_bytes: u64, entries: u64) -> Self {
         Budget {
             limit_bytes,
             bytes: limit_bytes,
@@ -55,7 +56,7 @@ impl Budget {
     }
 
     /// Takes one entry from the budget. Fails if none is left.
-    pub(crate) fn take_entry(&mut self) -> Result<(), io::Error> {
+    pub fn take_entry(&mut self) -> Result<(), io::Error> {
         self.entries = self.entries.checked_sub(1).ok_or_else(|| {
             io::Error::other(format!(
                 "it holds more than {MAX_ENTRIES} files, folders and links"
@@ -65,7 +66,7 @@ impl Budget {
     }
 
     /// Takes bytes from the budget. Fails if too few are left.
-    pub(crate) fn take_bytes(&mut self, bytes: u64) -> Result<(), io::Error> {
+    pub fn take_bytes(&mut self, bytes: u64) -> Result<(), io::Error> {
         self.bytes = self.bytes.checked_sub(bytes).ok_or_else(|| {
             let limit = self.limit_bytes;
             io::Error::other(format!(
@@ -76,14 +77,14 @@ impl Budget {
     }
 
     /// Takes the size of a hole from the allowance for holes, and then from the other bytes.
-    pub(crate) fn take_zeros(&mut self, bytes: u64) -> Result<(), io::Error> {
+    pub fn take_zeros(&mut self, bytes: u64) -> Result<(), io::Error> {
         let allowed = bytes.min(self.holes_bytes);
         self.holes_bytes -= allowed;
         self.take_bytes(bytes - allowed)
     }
 
     /// Wraps `reader`, and takes its bytes from the budget.
-    pub(crate) fn meter<R: Read>(&mut self, reader: R) -> Metered<'_, R> {
+    pub fn meter<R: Read>(&mut self, reader: R) -> Metered<'_, R> {
         Metered {
             reader,
             budget: self,
@@ -92,7 +93,7 @@ impl Budget {
 }
 
 /// A reader that fails when the budget is used up.
-pub(crate) struct Metered<'a, R> {
+pub struct Metered<'a, R> {
     reader: R,
     budget: &'a mut Budget,
 }

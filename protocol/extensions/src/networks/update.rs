@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use model::FrameworkId;
 use serde::{Deserialize, Serialize};
 
-use crate::{GroupName, List, PublicKey, Subnet};
+use super::{GroupName, List, PublicKey, Subnet};
 
 /// Changes an agent's lists, and asks for a [`Report`]. Without changes, it only asks.
 ///

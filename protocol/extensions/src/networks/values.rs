@@ -7,7 +7,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{MAX_FURTHER_NETWORKS, TASKS_PREFIX};
+use super::{MAX_FURTHER_NETWORKS, TASKS_PREFIX};
 
 /// Maximum length of a group's name.
 const MAX_GROUP_BYTES: usize = 255;
