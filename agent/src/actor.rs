@@ -12,6 +12,7 @@ use agent_core::nested::ContainerCall;
 use agent_core::{Agent as Core, Answer, CallId, Effect, Input, Snapshot};
 use daemon::v1_api::{Calls, Media};
 use daemon::{Batch, BatchActor};
+use extensions::launches::Recall;
 use files::FileRoots;
 use messages::protocol::{AuthenticatorToClient, ExecutorToAgent, MasterToAgent};
 use messages::v1;
@@ -312,6 +313,13 @@ impl Actor for Agent {
                         message: Box::new(message),
                     };
                     agent.input(input, context);
+                },
+            )
+            .on(
+                "A scheduler's request for the launches that the agent remembers.",
+                |agent, from, request: Recall, context| {
+                    let from = from.clone();
+                    agent.input(Input::Recall { from, request }, context);
                 },
             )
             .on_local(

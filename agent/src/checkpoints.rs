@@ -29,6 +29,9 @@ use resources_file::ResourcesFile;
 const RECORDS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new(RECORDS_NAME);
 const RECORDS_NAME: &str = "records-1";
 
+/// The remembered launches, in the same form. With a table of their own, earlier releases know the file to be newer.
+const LAUNCHES: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("launches-1");
+
 /// Size of the cache in bytes. Each write reads the pages that it changes.
 const CACHE_BYTES: usize = 8 << 20;
 
@@ -277,10 +280,11 @@ fn open_database(path: &Path) -> Result<Database, Problem> {
             .create_with_backend(ReservedFile::new(file)?)?;
         let change = database.begin_write()?;
         change.open_table(RECORDS)?;
+        change.open_table(LAUNCHES)?;
         let newer = change
             .list_tables()?
             .map(|it| it.name().to_owned())
-            .find(|name| name != RECORDS_NAME);
+            .find(|name| name != RECORDS_NAME && name != LAUNCHES.name());
         if newer.is_none() {
             change.commit()?;
         }
@@ -294,8 +298,9 @@ fn open_database(path: &Path) -> Result<Database, Problem> {
 
 fn load(database: &Database) -> Result<Records, Problem> {
     let stored = || -> Result<Vec<_>, redb::Error> {
-        let records = database.begin_read()?.open_table(RECORDS)?;
-        let stored = records.iter()?.map(|entry| {
+        let tables = database.begin_read()?;
+        let (records, launches) = (tables.open_table(RECORDS)?, tables.open_table(LAUNCHES)?);
+        let stored = records.iter()?.chain(launches.iter()?).map(|entry| {
             let (key, record) = entry?;
             Ok((key.value().to_vec(), record.value().to_vec()))
         });
@@ -313,9 +318,14 @@ fn load(database: &Database) -> Result<Records, Problem> {
 fn save(database: &Database, changes: &Changes) -> Result<(), redb::Error> {
     let change = database.begin_write()?;
     {
-        let mut records = change.open_table(RECORDS)?;
+        let (mut others, mut launches) =
+            (change.open_table(RECORDS)?, change.open_table(LAUNCHES)?);
         let mut encoded = Vec::new();
         for (key, record) in changes {
+            let records = match key {
+                Key::Launch(_) => &mut launches,
+                _ => &mut others,
+            };
             let key = rmp_serde::to_vec_named(key).map_err(io::Error::other)?;
             match record {
                 Some(record) => {
@@ -382,6 +392,7 @@ mod tests {
             reservations: Vec::new(),
             host: Arc::default(),
             drain: None,
+            remembers_since: None,
         }))
     }
 

@@ -23,6 +23,7 @@ use tokio::task::spawn_blocking;
 use crate::volume_copies::{RealVolumeFiles, VolumeFiles};
 use ballast::Ballast;
 pub use volumes::SourceError;
+pub(crate) use volumes::create as create_volume;
 pub(crate) use volumes::{create_durably, is_volume_open, prepare_sources};
 
 /// Name of the file in the work directory that the agent locks.
@@ -170,7 +171,10 @@ impl RealDisk {
 
 impl Disk for RealDisk {
     fn volume_files(&self, config: &Arc<Config>) -> Option<Arc<dyn VolumeFiles>> {
-        Some(Arc::new(RealVolumeFiles(Arc::clone(config))))
+        Some(Arc::new(RealVolumeFiles {
+            config: Arc::clone(config),
+            mounts_volumes: self.mounts_volumes,
+        }))
     }
 
     fn usage(&self, path: &Path) -> Answer<f64> {

@@ -33,6 +33,7 @@ impl Agent {
             Effect::Relink(pid) => context.relink_node(&pid),
             Effect::Master { to, message } => self.send_to_master(to, *message, context),
             Effect::Driver { to, message } => context.send_any(&to, *message),
+            Effect::Recalled(scheduler, answer) => context.send(&scheduler, answer),
             Effect::Answer { call_id, answer } => self.answer(call_id, answer, context),
             Effect::SendEvent { stream, mut event } => {
                 if self.inspections.takes_notes(stream) {

@@ -12,6 +12,7 @@ pub(crate) mod lookup;
 pub(crate) mod precedence;
 pub(crate) mod results;
 pub(crate) mod target;
+pub(crate) mod unknown;
 
 use std::error::Error;
 

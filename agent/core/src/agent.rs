@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use extensions::launches::Memory;
 use messages::protocol::{ExecutorToAgent, MasterToAgent};
 use messages::{internal, v1};
 use model::ids::{AgentId, ContainerId, ExecutorId, FrameworkId};
@@ -55,6 +56,8 @@ pub struct Agent {
     pub(crate) gc: Gc,
     /// Sandboxes that are not removed when they are due.
     pub(crate) results: KeptResults,
+    /// The launches that a restored scheduler asks for.
+    pub(crate) launches: Memory,
     pub(crate) reserve: DiskReserve,
     pub(crate) cleanup: Cleanup,
     /// Upper bound of the random delay before the next registration attempt.
@@ -104,6 +107,8 @@ pub struct Snapshot {
     pub state: State,
     /// Number of folders that are scheduled for removal or being removed.
     pub pending_removals: usize,
+    /// Number of launches in its memory.
+    pub(crate) remembered_launches: usize,
 }
 
 impl Agent {
@@ -147,6 +152,7 @@ impl Agent {
             volume_files: BTreeMap::new(),
             gc: Gc::default(),
             results: KeptResults::default(),
+            launches: Memory::default(),
             ping_timeout: TOTAL_PING_TIMEOUT,
             containers: BTreeMap::new(),
             streams_by_call: BTreeMap::new(),
@@ -179,6 +185,7 @@ impl Agent {
                 self.check_load(turn);
                 self.measure_teams(turn);
             }
+            Input::Recall { from, request } => self.recall(turn, from, &request),
             Input::ContainersRecovered(running) => self.containers_recovered(turn, &running),
             Input::ContainerLimited {
                 container_id,
@@ -263,6 +270,7 @@ impl Agent {
             config: Arc::clone(&self.config),
             state: self.state.clone(),
             pending_removals: self.gc.pending(),
+            remembered_launches: self.launches.slot_count(),
         }
     }
 

@@ -11,6 +11,7 @@ use std::path::PathBuf;
 use std::ptr;
 use std::sync::Arc;
 
+use extensions::launches::{Launch, Memory, Slot};
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use messages::internal::StatusUpdate;
@@ -41,6 +42,8 @@ pub enum Key {
     Updates(FrameworkId, TaskId),
     /// The reservations, volumes and operations.
     Resources,
+    /// A launch that the agent remembers for a scheduler. It outlives the agent's ID.
+    Launch(Slot),
 }
 
 /// A record.
@@ -58,6 +61,8 @@ pub enum Record {
     Updates(Box<UpdatesRecord>),
     /// The reservations, volumes and operations.
     Resources(Box<ResourcesRecord>),
+    /// A launch that the agent remembers for a scheduler.
+    Launch(Box<Launch>),
 }
 
 /// All records.
@@ -81,9 +86,12 @@ pub struct AgentRecord {
     /// The options of a drain that is in progress.
     #[serde(default)]
     pub drain: Option<v1::DrainConfig>,
+    /// The time from which it remembers all launches, in milliseconds since 1970. `None` from release 1.14 or earlier.
+    #[serde(default)]
+    pub remembers_since: Option<u64>,
 }
 
-/// The reservations, volumes and operations. This is the only record that outlives the agent's ID.
+/// The reservations, volumes and operations. This record outlives the agent's ID.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct ResourcesRecord {
     /// Dynamic reservations and volumes, before the pending operations.
@@ -197,7 +205,7 @@ impl Agent {
     pub fn take_changes(&mut self) -> Changes {
         let obsolete = std::mem::take(&mut self.written.obsolete);
         let mut changes: Changes = obsolete.into_iter().map(|key| (key, None)).collect();
-        let agent = agent_record(&self.state, &self.host);
+        let agent = agent_record(&self.state, &self.host, &self.launches);
         if agent != self.written.agent {
             let record = agent.clone().map(|agent| Record::Agent(Box::new(agent)));
             changes.insert(Key::Agent, record);
@@ -206,6 +214,10 @@ impl Agent {
         if std::mem::take(&mut self.queue.is_changed) {
             let record = Record::Resources(Box::new(self.resources_record()));
             changes.insert(Key::Resources, Some(record));
+        }
+        for (slot, launch) in self.launches.take_changes() {
+            let record = launch.map(|launch| Record::Launch(Box::new(launch)));
+            changes.insert(Key::Launch(slot), record);
         }
         let frameworks = self.state.frameworks.clone();
         for item in self.written.frameworks.diff(&frameworks) {
@@ -226,7 +238,7 @@ impl Agent {
     }
 }
 
-fn agent_record(state: &State, host: &Arc<HostRecord>) -> Option<AgentRecord> {
+fn agent_record(state: &State, host: &Arc<HostRecord>, launches: &Memory) -> Option<AgentRecord> {
     if state.phase == Phase::Terminating {
         // The master has removed this agent, so the next one needs another ID.
         return None;
@@ -237,6 +249,7 @@ fn agent_record(state: &State, host: &Arc<HostRecord>) -> Option<AgentRecord> {
         reservations: Vec::new(),
         host: Arc::clone(host),
         drain: state.drain.map(|drain| drain.config),
+        remembers_since: Some(launches.complete_since()),
     })
 }
 

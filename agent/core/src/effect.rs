@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use extensions::launches::Recalled;
 use messages::protocol::{AgentToExecutor, AgentToMaster};
 use messages::v1;
 use model::ids::{AgentId, ContainerId, ExecutorId, FrameworkId};
@@ -43,6 +44,8 @@ pub enum Effect {
         /// The message.
         message: Box<AgentToExecutor>,
     },
+    /// Respond to an [`Input::Recall`](crate::Input::Recall) from this scheduler.
+    Recalled(Pid, Recalled),
     /// Respond to an executor's call.
     Answer {
         /// The call.

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use extensions::launches::Recall;
 use extensions::results::BatchId;
 use messages::protocol::{ExecutorToAgent, MasterToAgent};
 use messages::v1;
@@ -25,6 +26,13 @@ use crate::timer::Timer;
 pub enum Input {
     /// The start of the agent. Occurs exactly once, before all other inputs.
     Start,
+    /// A scheduler's request for the launches that the agent remembers.
+    Recall {
+        /// The scheduler.
+        from: Pid,
+        /// Its request.
+        request: Recall,
+    },
     /// A leading master was detected. It can be the same one as before.
     MasterDetected(Master),
     /// There is no leading master.

@@ -134,7 +134,7 @@ pub(crate) fn is_volume_open(path: &Path) -> bool {
 
 /// Creates the folder of a volume, closed to other users. Data that is already there stays as it is. `is_mounted` tells
 /// whether this agent can mount volumes.
-pub(super) fn create(folder: &VolumeFolder, is_mounted: bool) -> Result<(), String> {
+pub(crate) fn create(folder: &VolumeFolder, is_mounted: bool) -> Result<(), String> {
     let path = &folder.path;
     let above = path.parent().unwrap_or(path);
     let close_disk = || {

@@ -262,6 +262,11 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "Executors that were killed because the tasks of their team together used more memory than its quota.",
     ),
     Description::gauge(
+        "slave/remembered_launches",
+        "agent_remembered_launches",
+        "Launches that the agent remembers for a restored scheduler. At 10,000, it forgets the oldest.",
+    ),
+    Description::gauge(
         "slave/result_batches",
         "agent_result_batches",
         "Detached batches whose results the agent keeps. At 50,000, it refuses the tasks of further ones.",

@@ -11,7 +11,7 @@ use runtime::{Context, Pid};
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 
-use super::VolumeCopies;
+use super::{Volume, VolumeCopies};
 
 /// The version of the file.
 const FORMAT: u32 = 1;
@@ -58,11 +58,12 @@ impl VolumeCopies {
             return self.read_descriptions(context);
         };
         let (present, mut copies) = (self.volume_ids(), stored.clone());
-        let (senders, requests): (Vec<_>, Vec<_>) = mem::take(&mut self.descriptions.waiting)
-            .into_iter()
-            .unzip();
+        let mut senders = mem::take(&mut self.descriptions.waiting);
         let mut has_news = false;
-        for (id, description) in requests.into_iter().flat_map(|it| it.copies) {
+        for (id, description) in senders
+            .values_mut()
+            .flat_map(|request| mem::take(&mut request.copies))
+        {
             if present.contains(&id) && copies.get(&id).is_none_or(|it| description.adds_to(it)) {
                 copies.insert(id, description);
                 has_news = true;
@@ -112,13 +113,29 @@ impl VolumeCopies {
         });
     }
 
-    fn answer(&self, senders: &[Pid], context: &mut Context<'_, Self>) {
+    fn answer(&self, senders: &BTreeMap<Pid, Describe>, context: &mut Context<'_, Self>) {
         let stored = self.descriptions.stored.as_ref();
         let entry = |id: String| (id.clone(), stored.and_then(|it| it.get(&id).cloned()));
         let copies = self.volume_ids().into_iter().map(entry).collect();
-        let described = Described { copies };
-        for sender in senders {
-            context.send(sender, described.clone());
+        let described = Described {
+            copies,
+            lost: BTreeSet::new(),
+        };
+        for (sender, request) in senders {
+            let (sender, mut described, snapshot) =
+                (sender.clone(), described.clone(), self.published.load());
+            let find =
+                |id: &String| Some((id.clone(), Volume::find(&snapshot, &self.files, id, None)?));
+            let suspects: Vec<_> = request.suspects.iter().filter_map(find).collect();
+            let looking = async move {
+                for (id, volume) in suspects {
+                    described.lost.extend(volume.is_lost().await.then_some(id));
+                }
+                described
+            };
+            context.run(looking, move |_, described, context| {
+                context.send(&sender, described)
+            });
         }
     }
 

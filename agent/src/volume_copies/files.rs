@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::{fmt, fs, io};
 
-use agent_core::Config;
+use agent_core::{Config, VolumeFolder};
 use daemon::store::replace_file;
 use futures_util::future::LocalBoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -12,7 +12,7 @@ use transfers::Order;
 
 use super::fetcher::Fetcher;
 use super::install;
-use crate::disk::{Answer, aside, create_durably};
+use crate::disk::{Answer, aside, create_durably, create_volume};
 
 /// The file with the descriptions, in the work directory.
 const DESCRIPTIONS_FILE: &str = "volumes/descriptions.json";
@@ -55,6 +55,11 @@ pub struct FolderState {
 /// A step of an import.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FolderChange {
+    /// Creates the folder of a volume again, after it was lost.
+    Create {
+        /// Whether it is the root of a `MOUNT` disk, which must be mounted.
+        is_mount_point: bool,
+    },
     /// Deletes the files that were unpacked, if there are any.
     RemoveStaging,
     /// Keeps tasks away from the volume.
@@ -84,11 +89,15 @@ pub trait Packer {
 
 /// The volumes on this machine's disks. `mesos-fetcher` packs and unpacks them.
 #[derive(Debug)]
-pub(crate) struct RealVolumeFiles(pub(crate) Arc<Config>);
+pub(crate) struct RealVolumeFiles {
+    pub(crate) config: Arc<Config>,
+    /// Whether this agent can mount volumes.
+    pub(crate) mounts_volumes: bool,
+}
 
 impl VolumeFiles for RealVolumeFiles {
     fn inspect(&self, folder: PathBuf) -> Answer<Option<FolderState>> {
-        let config = Arc::clone(&self.0);
+        let config = Arc::clone(&self.config);
         on_disk(move || {
             if !folder.is_dir() {
                 return Ok(None);
@@ -103,7 +112,15 @@ impl VolumeFiles for RealVolumeFiles {
     }
 
     fn change(&self, folder: PathBuf, change: FolderChange) -> Answer<()> {
+        let is_mounted = self.mounts_volumes;
         on_disk(move || match change {
+            FolderChange::Create { is_mount_point } => {
+                let folder = VolumeFolder {
+                    path: folder,
+                    is_mount_point,
+                };
+                create_volume(&folder, is_mounted).map_err(io::Error::other)
+            }
             FolderChange::RemoveStaging => install::remove_staging(&folder),
             FolderChange::Mark => install::mark(&folder),
             FolderChange::Unmark => install::unmark(&folder),
@@ -112,11 +129,11 @@ impl VolumeFiles for RealVolumeFiles {
     }
 
     fn start(&self, order: &Order) -> io::Result<Box<dyn Packer>> {
-        Ok(Box::new(Fetcher::start(&self.0.launcher_dir, order)?))
+        Ok(Box::new(Fetcher::start(&self.config.launcher_dir, order)?))
     }
 
     fn read_descriptions(&self) -> Answer<Option<Vec<u8>>> {
-        let path = self.0.work_dir.join(DESCRIPTIONS_FILE);
+        let path = self.config.work_dir.join(DESCRIPTIONS_FILE);
         on_disk(move || match fs::read(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             read => read.map(Some),
@@ -124,7 +141,7 @@ impl VolumeFiles for RealVolumeFiles {
     }
 
     fn write_descriptions(&self, text: Vec<u8>) -> Answer<()> {
-        let path = self.0.work_dir.join(DESCRIPTIONS_FILE);
+        let path = self.config.work_dir.join(DESCRIPTIONS_FILE);
         on_disk(move || {
             path.parent().map_or(Ok(()), create_durably)?;
             replace_file(&path, &text)

@@ -128,7 +128,7 @@ impl VolumeCopies {
             return Err(TransferError::Recovering);
         }
         let volume =
-            Volume::find(&snapshot, &self.files, id, role).ok_or(TransferError::Missing)?;
+            Volume::find(&snapshot, &self.files, id, Some(role)).ok_or(TransferError::Missing)?;
         if self.requests() >= MAX_REQUESTS {
             return Err(TransferError::Overloaded(MAX_REQUESTS));
         }

@@ -6,7 +6,8 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use agent_core::Snapshot;
-use model::Resource;
+use messages::v1::OperationState;
+use model::{Resource, Role};
 use runtime::http::{Responder, Response, StreamHead, StreamWriter, Upload};
 use runtime::recordio::Decoder;
 use serde::de::DeserializeOwned;
@@ -35,6 +36,8 @@ pub(super) enum TransferError {
     Overloaded(usize),
     #[error("the agent does not have the volume")]
     Missing,
+    #[error("the volume's folder is gone. `mesos volumes import` fills it again")]
+    FolderLost,
     #[error("a task uses the volume")]
     InUse,
     #[error("the volume was destroyed")]
@@ -60,6 +63,8 @@ pub(super) struct Volume {
     files: Arc<dyn VolumeFiles>,
     resource: Resource,
     folder: PathBuf,
+    /// Whether an operation is pending, which may be the one that creates the folder.
+    may_be_new: bool,
 }
 
 /// An archive that is unpacked and verified, in a volume that is marked.
@@ -83,7 +88,7 @@ impl TransferError {
             Self::Missing | Self::Destroyed => 404,
             Self::ClientLost => 408,
             Self::InUse | Self::Busy => 409,
-            Self::HasData | Self::Unfinished | Self::Refused(_) => 422,
+            Self::FolderLost | Self::HasData | Self::Unfinished | Self::Refused(_) => 422,
             Self::Io(_) => 500,
             Self::Recovering | Self::Overloaded(_) => 503,
         };
@@ -94,21 +99,24 @@ impl TransferError {
 // === impl Volume ===
 
 impl Volume {
-    /// Finds a volume by its ID and role.
+    /// Finds a volume by its ID, and by its role if one is given.
     pub(super) fn find(
         snapshot: &Snapshot,
         files: &Arc<dyn VolumeFiles>,
         id: &str,
-        role: &str,
+        role: Option<&str>,
     ) -> Option<Self> {
         let resource = snapshot.state.total.iter().find(|it| {
             it.persistence_id() == Some(id)
-                && it.reservation_role().is_some_and(|it| it.as_str() == role)
+                && (role.is_none() || it.reservation_role().map(Role::as_str) == role)
         })?;
         Some(Self {
             files: Arc::clone(files),
             folder: resource.volume_path(&snapshot.config.work_dir)?,
             resource: resource.clone(),
+            may_be_new: (snapshot.state.operations.values()).any(|operation| {
+                operation.latest_status.state() == OperationState::OperationPending
+            }),
         })
     }
 
@@ -132,6 +140,13 @@ impl Volume {
 
     /// Measures the volume, which may be in use.
     pub(super) async fn measure(self) -> Result<Usage, TransferError> {
+        if self.is_lost().await {
+            return Ok(Usage {
+                size_bytes: self.size_bytes(),
+                room_bytes: self.size_bytes(),
+                ..Usage::default()
+            });
+        }
         let state = self.state().await?;
         let mut packer = self.files.start(&Order::Measure(self.folder.clone()))?;
         Ok(Usage {
@@ -199,6 +214,10 @@ impl Volume {
         may_replace: bool,
         aborted: oneshot::Receiver<TransferError>,
     ) -> Result<Staged, TransferError> {
+        if self.is_lost().await {
+            let is_mount_point = self.resource.without_volume().is_exclusive();
+            self.change(FolderChange::Create { is_mount_point }).await?;
+        }
         if self.state().await?.has_data && !may_replace {
             return Err(TransferError::HasData);
         }
@@ -263,12 +282,20 @@ impl Volume {
         (self.resource.amount().unwrap_or_default().to_f64() * f64::from(1 << 20)) as u64
     }
 
+    /// Returns whether the volume's folder is gone.
+    pub(super) async fn is_lost(&self) -> bool {
+        matches!(self.state().await, Err(TransferError::FolderLost))
+    }
+
     async fn state(&self) -> Result<FolderState, TransferError> {
         let state = self.files.inspect(self.folder.clone()).await;
         // The folder of a new volume comes a moment after the volume.
-        state
-            .map_err(io::Error::other)?
-            .ok_or(TransferError::Missing)
+        let absence = if self.may_be_new {
+            TransferError::Missing
+        } else {
+            TransferError::FolderLost
+        };
+        state.map_err(io::Error::other)?.ok_or(absence)
     }
 
     async fn change(&self, change: FolderChange) -> Result<(), TransferError> {

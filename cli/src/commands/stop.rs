@@ -7,26 +7,36 @@ use std::io::{self, Write as _};
 use std::time::Duration;
 
 use crate::find::{self, TaskArguments};
+use bytes::Bytes;
 use clap::Args;
 use client::cluster::{Cluster, ClusterError};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use http::Method;
 use messages::v1::master::Call;
 use messages::v1::master::call::{KillTask, Teardown as Removal, Type};
 use messages::v1::{DurationInfo, KillPolicy, Task};
 use model::task_reason;
+use scheduler_core::Name;
 use scheduler_core::spec::units::parse_duration;
+use serde::de::IgnoredAny;
 use task_names::TaskName;
 
 use crate::batches::target::Target;
 use crate::batches::{self, Batch, precedence};
 use crate::output::hints::quote;
 use crate::output::{note, print_text};
-use crate::scheduler::{Scheduler, by_name};
+use crate::scheduler::by_name::{self, Named};
+use crate::scheduler::owners::owner;
+use crate::scheduler::{Scheduler, Workloads as _};
 
 /// Interval for checking whether a task has ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Number of checks after which the user is told why nothing happens.
 const POLLS_BEFORE_NOTE: u32 = 50;
+
+/// Maximum number of commands whose ends are awaited at a time.
+const MAX_KILLS_AT_ONCE: usize = 16;
 
 const GRACE_FOR_BATCH: &str = "--grace-period is for one task, and not for a whole batch.";
 
@@ -108,9 +118,20 @@ impl Kill {
             )
             .into());
         }
+        if let Ok(id) = text.parse()
+            && let Some(commands) = batches::unknown::list(cluster).await?.remove(&id)
+        {
+            return self.kill_commands(cluster, commands).await;
+        }
         let named = by_name::resolve(cluster, arguments).await?;
         if let Some(batch) = batches::meant(cluster, arguments, &named).await? {
             return self.cancel(cluster, batch, text).await;
+        }
+        if matches!(&named, Named::Workloads(selected) if selected.is_job)
+            && let Ok(job) = text.parse()
+            && cancel_due_runs(cluster, &job).await?
+        {
+            return print_text(&format!("Cancelled the runs of {job} that were due\n"));
         }
         let task = by_name::task_to_kill(cluster, arguments, named).await?;
         // A removed batch's name may be the start of the IDs of another batch's tasks.
@@ -123,6 +144,23 @@ impl Kill {
             .into());
         }
         self.kill_task(cluster, task, text).await
+    }
+
+    /// Kills the commands of a batch that no scheduler has.
+    async fn kill_commands(
+        &self,
+        cluster: &Cluster,
+        tasks: Vec<Task>,
+    ) -> Result<(), Box<dyn Error>> {
+        let kill = async |task: Task| {
+            let id = task.task_id.value.clone();
+            self.kill_task(cluster, task, &id).await
+        };
+        let kills = stream::iter(tasks).map(kill);
+        kills
+            .buffer_unordered(MAX_KILLS_AT_ONCE)
+            .try_collect()
+            .await
     }
 
     /// Kills a task, and waits until it has ended.
@@ -222,6 +260,17 @@ impl Kill {
         };
         Ok(scheduler.kill(&task.task_id.value).await?)
     }
+}
+
+/// Cancels the runs of a job that has no task. Returns whether it had any.
+async fn cancel_due_runs(cluster: &Cluster, job: &Name) -> Result<bool, Box<dyn Error>> {
+    let scheduler = owner(cluster, job, true).await?;
+    if scheduler.status(job).await?.active_runs.is_empty() {
+        return Ok(false);
+    }
+    let path = format!("kill/{job}");
+    let IgnoredAny = scheduler.call(Method::POST, &path, Bytes::new()).await?;
+    Ok(true)
 }
 
 /// Removes a framework.

@@ -58,7 +58,7 @@ impl Senders {
         (agents.0).extend(["mesos.networks.v1.Report", "mesos.volumes.v1.Described"]);
         (agents.0).extend(["mesos.images.v1.Resolved", "mesos.images.v1.Released"]);
         (agents.0).extend(["mesos.results.v1.Holdings", "mesos.results.v1.Found"]);
-        agents.0.insert("mesos.storage.v1.Measured");
+        (agents.0).extend(["mesos.storage.v1.Measured", "mesos.launches.v1.Recalled"]);
         if actor == "master" {
             AgentToMaster::visit(agents);
             ClientToAuthenticator::visit(agents);

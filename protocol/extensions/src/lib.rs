@@ -10,6 +10,7 @@
 //! | [`images`] | both | the digest and the declarations of an image, and the end of a container's files |
 //! | [`declarations`] | an executor | the `VOLUME` and `EXPOSE` of a running task's image |
 //! | [`session`] | `mesos exec` | a user of the image |
+//! | [`launches`] | both | the revision of the scheduler's state, and the latest runs of its jobs |
 //! | [`networks`] | both | the lists of the groups' private networks |
 //! | [`descriptions`] | both | the owner and the generation of each copy of a volume |
 //! | [`results`] | both | the sandboxes that agents keep for detached batches |
@@ -26,6 +27,7 @@ pub mod exchange;
 pub mod hosted;
 pub mod image_settings;
 pub mod images;
+pub mod launches;
 pub mod networks;
 pub mod results;
 pub mod session;
@@ -54,6 +56,8 @@ pub enum Extension {
     PersonalUsers,
     /// Several private networks for one container.
     FurtherNetworks,
+    /// The note and the messages of [`launches`].
+    RememberedLaunches,
 }
 
 impl Extension {
@@ -68,6 +72,7 @@ impl Extension {
             | Self::KeptResults
             | Self::PersonalUsers
             | Self::FurtherNetworks => "1.14",
+            Self::RememberedLaunches => "1.15",
         }
     }
 

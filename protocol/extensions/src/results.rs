@@ -95,7 +95,7 @@ pub struct FoundTask {
     pub end: Option<End>,
 }
 
-/// The parts of a terminal status by which a batch judges a command.
+/// The parts of a terminal status by which a scheduler judges a task.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct End {
     state: i32,
@@ -140,22 +140,28 @@ impl End {
             timestamp: status.timestamp,
         }
     }
+
+    /// Returns the terminal status, without any IDs.
+    pub fn status(&self) -> TaskStatus {
+        TaskStatus {
+            state: self.state,
+            source: self.source,
+            reason: self.reason,
+            message: self.message.clone(),
+            timestamp: self.timestamp,
+            ..TaskStatus::default()
+        }
+    }
 }
 
 impl FoundTask {
     /// Returns its terminal status, if it has ended.
     pub fn status(&self) -> Option<TaskStatus> {
-        let end = self.end.clone()?;
         Some(TaskStatus {
             task_id: self.task.to_proto(),
             agent_id: Some(self.agent.to_proto()),
             executor_id: Some(self.executor.to_proto()),
-            state: end.state,
-            source: end.source,
-            reason: end.reason,
-            message: end.message,
-            timestamp: end.timestamp,
-            ..TaskStatus::default()
+            ..self.end.as_ref()?.status()
         })
     }
 }

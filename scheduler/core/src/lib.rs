@@ -15,6 +15,7 @@
 
 pub mod access;
 pub mod backend;
+mod earlier_releases;
 pub mod event;
 mod ids;
 mod name;
@@ -34,6 +35,6 @@ pub use name::{BadName, Name};
 pub use placement::{join_arguments, reserved_for, shell_word};
 pub use scheduler::{
     CheckId, CheckRef, Config, Effect, Groups, Input, MAX_GIVEN_UP_TASKS, MAX_PAST_DEPLOYMENTS,
-    MAX_REVISIONS, ProbeRequest, ProbeResult, Scheduler, TaskRef,
+    MAX_REVISIONS, MissingAgents, ProbeRequest, ProbeResult, Scheduler, TaskRef,
 };
 pub use time::{Timestamp, Version};

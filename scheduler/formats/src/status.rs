@@ -65,6 +65,8 @@ pub struct Status {
     pub batch: Option<String>,
     /// The numbers of a job's runs that are due or in progress.
     pub active_runs: Vec<u64>,
+    /// Whether it is a job none of whose runs has a task.
+    pub is_idle: bool,
     /// Its state, such as `2/3, failing, next try in 8 s`.
     pub summary: String,
     /// The same without countdowns and ages, if it has any. See [`Self::steady_summary`].
@@ -270,6 +272,7 @@ impl Status {
             is_job: spec.job().is_some(),
             batch: spec.job().and(spec.task.labels.get(BATCH_LABEL)).cloned(),
             active_runs: workload.runs.active.iter().map(|it| it.number).collect(),
+            is_idle: spec.job().is_some() && workload.tasks().next().is_none(),
             summary,
             summary_without_times,
             is_blocked,

@@ -1,13 +1,12 @@
 //! Execution of the core's effects, once their batch is stored.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use actors::scheduler_driver::CallError;
 use client::cluster::{Cluster, ClusterError};
 use extensions::descriptions;
-use extensions::images;
+use extensions::{images, launches};
 use messages::v1::offer::Operation;
 use messages::v1::{AgentId, Filters, OfferId, TaskId, TaskState, TaskStatus};
 use runtime::{Context, Pid};
@@ -15,7 +14,7 @@ use scheduler_api::Stored;
 use scheduler_core::event::Event;
 use scheduler_core::plan::StopReason;
 use scheduler_core::state::{Outcome, Phase, State};
-use scheduler_core::{CheckId, Effect, Input, ProbeRequest, TaskRef};
+use scheduler_core::{CheckId, Effect, Input, MissingAgents, ProbeRequest, TaskRef};
 use serde::Deserialize;
 use tracing::{info, warn};
 
@@ -27,7 +26,7 @@ const REFUSE_SECONDS: f64 = 20.0;
 
 /// The response of `/missing-agents`, which masters of Apache Mesos don't have.
 #[derive(Deserialize)]
-struct MissingAgents {
+struct MissingList {
     agents: Vec<MissingAgent>,
 }
 
@@ -35,6 +34,8 @@ struct MissingAgents {
 struct MissingAgent {
     id: model::AgentId,
     state: Absence,
+    /// The start of that state, in seconds since 1970.
+    since: Option<f64>,
     hostname: Option<String>,
 }
 
@@ -42,25 +43,33 @@ struct MissingAgent {
 #[serde(rename_all = "lowercase")]
 enum Absence {
     Unreachable,
+    Gone,
     #[serde(other)]
     Other,
 }
 
-impl MissingAgents {
-    /// Returns the hosts of the unreachable agents. A master that has never seen one knows only its ID.
-    fn unreachable_hosts(self) -> BTreeMap<model::AgentId, String> {
-        let unreachable = self
-            .agents
-            .into_iter()
-            .filter(|it| it.state == Absence::Unreachable);
-        unreachable
-            .map(|it| {
-                (
-                    it.id.clone(),
-                    it.hostname.unwrap_or_else(|| it.id.to_string()),
-                )
-            })
-            .collect()
+impl From<MissingList> for MissingAgents {
+    fn from(list: MissingList) -> Self {
+        let mut missing = Self::default();
+        for agent in list.agents {
+            match agent.state {
+                // A master that has never seen an agent knows only its ID.
+                Absence::Unreachable => {
+                    let host = agent.hostname.unwrap_or_else(|| agent.id.to_string());
+                    missing.unreachable.insert(agent.id, host);
+                }
+                Absence::Gone => {
+                    let since = agent
+                        .since
+                        .and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+                    missing
+                        .gone
+                        .insert(agent.id, since.unwrap_or_default().into());
+                }
+                Absence::Other => {}
+            }
+        }
+        missing
     }
 }
 
@@ -130,7 +139,10 @@ impl Leader {
             Effect::ReleaseFiles(agent, ids) => context.send(&Pid::new(images::ACTOR, agent), ids),
             Effect::ListTasks => self.list_tasks(context),
             Effect::ListAgents => self.list_agents(context),
-            Effect::ListUnreachableAgents => self.list_unreachable_agents(context),
+            Effect::ListMissingAgents => self.list_missing_agents(context),
+            Effect::Recall(agent, request) => {
+                context.send(&Pid::new(launches::ACTOR, agent), request)
+            }
             Effect::Probe(check, request) => self.probe(check, request, context),
         }
         Ok(())
@@ -214,23 +226,21 @@ impl Leader {
         });
     }
 
-    fn list_unreachable_agents(&self, context: &mut Context<'_, Self>) {
+    fn list_missing_agents(&self, context: &mut Context<'_, Self>) {
         let cluster = self.cluster(context);
-        let list = async move {
-            cluster
-                .json::<MissingAgents>("/master/missing-agents")
-                .await
-        };
+        let list = async move { cluster.json::<MissingList>("/master/missing-agents").await };
         context.run(list, |leader, listed, context| {
-            let hosts = match listed {
-                Ok(listed) => listed.unreachable_hosts(),
+            let missing = match listed {
+                Ok(listed) => listed.into(),
                 Err(error) if is_refusal(&error) => {
-                    warn!(%error, "can't list the unreachable agents, so singletons don't wait for them");
-                    BTreeMap::new()
+                    if leader.core.state().doubt().is_some_and(|doubt| doubt.unheard.is_none()) {
+                        warn!(%error, "can't list the unreachable agents, so singletons and runs don't wait for them");
+                    }
+                    MissingAgents::default()
                 }
                 Err(_) => return,
             };
-            leader.feed(Input::UnreachableAgents(hosts), context);
+            leader.feed(Input::MissingAgents(missing), context);
         });
     }
 

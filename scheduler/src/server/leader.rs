@@ -11,6 +11,7 @@ use client::http_client::Authorization;
 use daemon::{Batch, BatchActor};
 use extensions::descriptions::{self, Described};
 use extensions::images::{Released, Resolved};
+use extensions::launches::Recalled;
 use messages::v1::scheduler::call::UpdateFramework;
 use messages::v1::{AgentId, FrameworkId, InverseOffer, Offer, TaskId, TaskStatus};
 use model::Role;
@@ -312,6 +313,12 @@ impl Actor for Leader {
                 "The copies of volumes on an agent.",
                 |leader, from, described: Described, context| {
                     leader.feed(Input::Described(from.address, Some(described)), context);
+                },
+            )
+            .on(
+                "The launches that an agent remembers.",
+                |leader, from, answer: Recalled, context| {
+                    leader.feed(Input::Recalled(from.address, answer), context);
                 },
             )
             .on(

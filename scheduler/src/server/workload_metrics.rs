@@ -2,7 +2,7 @@
 
 use runtime::metrics::Description;
 use scheduler_core::Timestamp;
-use scheduler_core::state::{Availability, RunResult, State, Workload};
+use scheduler_core::state::{Availability, JobTrouble, State, Workload};
 
 /// Maximum number of services and jobs that have metrics. Each has up to five series.
 const MAX_WORKLOADS: usize = 5000;
@@ -36,7 +36,7 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
     Description::gauge(
         "scheduler/job/failing/{name:*}",
         "scheduler_job_failing",
-        "1 if a run has failed or was skipped since the job's last success.",
+        "1 if a run is held after a restore, or has failed, was skipped or has an unknown result since the job's last success.",
     ),
     Description::gauge(
         "scheduler/job/last_success_secs/{name:*}",
@@ -59,6 +59,11 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "Services with a published port that can't be opened, whose proxy is full, doesn't answer or can't reach an instance, or whose private network has a fault.",
     ),
     Description::gauge(
+        "scheduler/unknown_tasks_and_volumes",
+        "scheduler_unknown_tasks_and_volumes",
+        "Tasks and volumes that a restored state doesn't know.",
+    ),
+    Description::gauge(
         "scheduler/workloads_without_metrics",
         "scheduler_workloads_without_metrics",
         "Services and jobs beyond the limit of those that have metrics.",
@@ -71,13 +76,21 @@ pub(super) fn collect(state: &State, now: Timestamp) -> Vec<(String, f64)> {
     for workload in workloads.by_ref().take(MAX_WORKLOADS) {
         let own = match Availability::of(workload, now) {
             Some(availability) => of_service(workload, availability),
-            None => of_job(workload),
+            None => of_job(workload, now),
         };
         let named = |(key, value)| (format!("scheduler/{key}/{}", workload.name), value);
         metrics.extend(own.into_iter().map(named));
     }
     let left_out = workloads.count() as f64;
     metrics.push(("scheduler/workloads_without_metrics".to_owned(), left_out));
+    let unknown = state
+        .restored
+        .as_ref()
+        .map_or(0, |restored| restored.tasks.len() + restored.volumes.len());
+    metrics.push((
+        "scheduler/unknown_tasks_and_volumes".to_owned(),
+        unknown as f64,
+    ));
     let proxy = state.workloads.values().find(|it| it.is_proxy());
     let proxies = proxy
         .and_then(|it| Availability::of(it, now))
@@ -101,26 +114,22 @@ fn of_service(service: &Workload, availability: Availability) -> Vec<(&'static s
     ]
 }
 
-fn of_job(job: &Workload) -> Vec<(&'static str, f64)> {
+fn of_job(job: &Workload, now: Timestamp) -> Vec<(&'static str, f64)> {
     let runs = &job.runs;
     let seconds = |time: Timestamp| time.0 as f64 / 1000.0;
-    let results = runs.history.iter().rev().map(|it| &it.result);
-    let mut since_success = results.take_while(|it| **it != RunResult::Succeeded);
-    let is_failing =
-        runs.errors_since_success > 0 || since_success.any(|it| *it == RunResult::Skipped);
+    let is_held = job.job_trouble(now) == Some(JobTrouble::Held);
     let mut metrics = vec![
         ("job/runs_succeeded", runs.successes as f64),
         ("job/runs_failed", runs.errors as f64),
-        ("job/failing", f64::from(u8::from(is_failing))),
+        (
+            "job/failing",
+            f64::from(u8::from(is_held || runs.is_failing())),
+        ),
         (
             "job/last_success_secs",
             runs.last_success.map_or(0.0, seconds),
         ),
     ];
-    let has_task = |number| job.tasks().any(|it| it.run == Some(number));
-    let waiting = runs.active.iter().filter(|it| !has_task(it.number));
-    // While a run hangs, the schedule's next time stays in the past.
-    let due = waiting.map(|it| it.due).chain(runs.next).min();
-    metrics.extend(due.map(|it| ("job/due_secs", seconds(it))));
+    metrics.extend(job.next_due().map(|time| ("job/due_secs", seconds(time))));
     metrics
 }

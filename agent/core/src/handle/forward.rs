@@ -27,6 +27,7 @@ impl Agent {
             .and_then(|bytes| Uuid::from_slice(bytes).ok());
         let Some(uuid) = uuid else { return false };
         self.end_marked_task(&update);
+        self.remember_end(&update);
         let framework = self.framework(&FrameworkId::from(&update.framework_id));
         let is_checkpointed = framework.is_some_and(|framework| framework.info.checkpoint());
         match self

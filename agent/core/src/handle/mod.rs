@@ -20,6 +20,7 @@ mod nested;
 pub(crate) mod operation_queue;
 pub(crate) mod operations;
 mod oversubscription;
+mod recall;
 pub(crate) mod recovery;
 mod registered;
 pub(crate) mod registration;

@@ -73,6 +73,7 @@ impl Agent {
             resources.resources.clone_from(&former.reservations);
             agent.queue.is_changed = true;
         }
+        agent.restore_launches(&mut records, env.time);
         agent.restore_all(records)?;
         agent.restore_resources(resources, env.now)?;
         Ok(agent)

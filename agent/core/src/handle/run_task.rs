@@ -187,6 +187,7 @@ impl Agent {
         for task in tasks {
             let (time, id, labels) = (turn.env.time, &task.task_id, task.labels.as_ref());
             self.start_marked_task(time, &framework_id, &executor.executor_id, id, labels);
+            self.remember_start(&framework_id, task, time);
         }
         let resources = self.demand(&request);
         waits_for.extend(self.awaited_volumes(&resources));

@@ -48,6 +48,10 @@ pub fn metrics(snapshot: &Snapshot, now: Time) -> BTreeMap<String, f64> {
         state.counters.executors_over_quota as f64,
     );
     set("gc/path_removals_pending", count(snapshot.pending_removals));
+    set(
+        "slave/remembered_launches",
+        count(snapshot.remembered_launches),
+    );
 
     set("slave/operations", count(state.operations.len()));
     set(

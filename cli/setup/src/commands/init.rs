@@ -105,6 +105,7 @@ impl Init {
             servers: Vec::new(),
             is_rehearsal: self.rehearsal,
             force: self.force,
+            is_final: false,
         });
         let mut restore = asked.or(restore::interrupted()?);
         if let Some(restore) = restore.as_mut().filter(|_| !self.servers.is_empty()) {

@@ -47,6 +47,9 @@ pub(super) struct Restore {
     pub(super) is_rehearsal: bool,
     /// Whether the present servers may go back to the backup.
     pub(super) force: bool,
+    /// Whether the backup was made after the only server had stopped, so that no later state exists.
+    #[serde(default)]
+    pub(super) is_final: bool,
 }
 
 /// The last restore on this machine.
@@ -122,6 +125,7 @@ pub(super) async fn grow(
         servers: servers.to_vec(),
         is_rehearsal: false,
         force: false,
+        is_final: true,
     };
     restore.run(Some(server), options).await
 }
@@ -261,13 +265,14 @@ impl Restore {
             Some(cluster),
         )?;
 
-        let (mut registry, mut export) = (
-            contents
-                .registry
-                .take()
-                .map(master::registrar::Export::for_restore),
-            contents.state.take(),
-        );
+        let (mut registry, mut export) = (contents.registry.take(), contents.state.take());
+        if !self.is_final {
+            registry = registry.map(master::registrar::Export::for_restore);
+            let revived = export.as_ref().filter(|_| !self.is_rehearsal);
+            if let Some(text) = revived.and_then(StateExport::revived_batches) {
+                say(&text);
+            }
+        }
         if self.is_rehearsal {
             export = export.map(StateExport::for_rehearsal).transpose()?;
             // Otherwise the master would try the ports of the original's agents.
@@ -275,7 +280,15 @@ impl Restore {
                 (export.registry.slaves, export.registry.unreachable) = (None, None);
             }
         }
-        let (export, state) = export.map(|it| it.for_restore(keys)).transpose()?.unzip();
+        let prepare = if self.is_final {
+            StateExport::for_move
+        } else {
+            StateExport::for_restore
+        };
+        let (export, state) = export
+            .map(|export| prepare(export, keys))
+            .transpose()?
+            .unzip();
         if registry.is_none() {
             say(
                 "The backup has no registry.json, so the cluster begins without its quota, weights and drains.",
@@ -321,7 +334,7 @@ impl Restore {
                  People follow with `mesos login --servers={servers}`, and with a new --via if they use one.\n\
                  If the addresses have changed, scaling groups need new tokens, frameworks `mesos logins add-framework`, \
                  and batches that release 1.13 has started `mesos kill` and `mesos trigger`.\n\
-                 `mesos state unknown` lists tasks and volumes that are newer than the backup."
+                 `mesos state unknown` lists tasks, volumes and batches that are newer than the backup."
             ));
         }
     }

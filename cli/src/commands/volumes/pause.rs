@@ -28,7 +28,8 @@ impl<'a> Pause<'a> {
     pub(super) fn new(scheduler: &'a Scheduler<'a>, members: &[Status]) -> Result<Self, String> {
         for member in members {
             let name = quote(&member.name);
-            let problem = if member.has_volumes && !member.active_runs.is_empty() {
+            let problem = if member.has_volumes && !member.active_runs.is_empty() && !member.is_idle
+            {
                 format!("{name} has a run. Wait for its end, or run `mesos kill {name}`")
             } else if member.has_volumes && member.is_per_agent {
                 format!(

@@ -21,6 +21,7 @@ use tokio::time::timeout;
 use webui::is_scheduler;
 
 use super::state_uploads::StateUploads;
+use crate::batches;
 use crate::commands::backup;
 use crate::find::is_active;
 use crate::output::status::headline;
@@ -113,7 +114,8 @@ impl Command {
                 print_pretty(&scheduler.get::<serde_json::Value>("unknown").await?)
             }
             Self::Unknown(_) => {
-                print_unknown(&scheduler.get("unknown").await?, scheduler.cluster).await
+                print_unknown(&scheduler.get("unknown").await?, scheduler.cluster).await?;
+                print_unknown_batches(scheduler.cluster).await
             }
             Self::Adopt { name, volumes } => adopt(name, volumes, scheduler).await,
         }
@@ -164,8 +166,10 @@ async fn restore(
     if let Some((_, Some(objection))) = comparison.as_ref().filter(|_| !command.force) {
         return Err(objection.as_str().into());
     }
+    let revived = export.revived_batches();
     command.write(export).await?;
     uploads.restore(command, &state);
+    revived.iter().for_each(|text| note(text));
     match comparison {
         Some((unknown, _)) => print_unknown(&unknown, cluster).await,
         None => print_hint(
@@ -279,18 +283,20 @@ async fn print_unknown(unknown: &Restored, cluster: &Cluster) -> Result<(), Box<
             None => writeln!(text, "  task {id}")?,
         }
     }
-    for (
-        id,
-        UnknownVolume {
+    for (id, copy) in &unknown.volumes {
+        let UnknownVolume {
             host, path, volume, ..
-        },
-    ) in &unknown.volumes
-    {
+        } = copy;
         let owner = volume
             .as_ref()
             .map(|it| format!(" of {it}"))
             .unwrap_or_default();
-        writeln!(text, "  volume {id} ('{path}'{owner} on {host})")?;
+        let remark = if copy.is_unfinished {
+            ", an unfinished copy that nothing will use"
+        } else {
+            ""
+        };
+        writeln!(text, "  volume {id} ('{path}'{owner} on {host}){remark}")?;
     }
     text.push_str(
         "To keep them, deploy the service's latest definition with `mesos deploy --no-wait FILE`. The scheduler \
@@ -302,6 +308,25 @@ async fn print_unknown(unknown: &Restored, cluster: &Cluster) -> Result<(), Box<
          Such a volume may have the newest data. `mesos volumes` shows its size and last use.\n",
     );
     print_hint(&text.replace("\n  mesos ", &format!("\n  {} ", hints::program())))
+}
+
+async fn print_unknown_batches(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+    // Without the master, the scheduler's own list must do.
+    let batches = batches::unknown::list(cluster).await.unwrap_or_default();
+    if batches.is_empty() {
+        return Ok(());
+    }
+    let mut text = "No scheduler has these batches, and their commands still run:\n".to_owned();
+    for (id, tasks) in &batches {
+        let example = tasks.first().map_or("", |task| &task.name);
+        writeln!(
+            text,
+            "  batch {id} ({} running, such as {example})",
+            tasks.len()
+        )?;
+    }
+    text.push_str("End such a batch with `mesos kill ID` before you submit it again.\n");
+    print_hint(&text)
 }
 
 async fn adopt(

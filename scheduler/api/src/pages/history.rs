@@ -195,6 +195,7 @@ pub(super) const fn result_word(result: &RunResult) -> &'static str {
         RunResult::Failed(_) => "failed",
         RunResult::Killed => "killed",
         RunResult::Skipped => "skipped",
+        RunResult::Unknown => "unknown",
     }
 }
 

@@ -257,7 +257,13 @@ impl Batch {
     }
 
     /// Takes a task that a lost state has launched or that was given up, unless a later one has its command. Returns whether it does.
-    pub(super) fn adopt(&mut self, task: Task, has_finished: bool, is_away: bool) -> bool {
+    pub(super) fn adopt(
+        &mut self,
+        task: Task,
+        has_finished: bool,
+        is_away: bool,
+        now: Duration,
+    ) -> bool {
         let Some(index) = self.commands.index(&task.name) else {
             return false;
         };
@@ -266,10 +272,17 @@ impl Batch {
             job.last_launch < task.number
                 || (has_finished && job.last_launch == task.number && job.repeats > 0)
         };
-        let is_open = |job: &Job| !job.has_finished() && is_news(job);
-        let rival = self.task_of(index);
-        // Only a result that can be fetched is better than a later task.
+        // Only a result that can be fetched is better than a later task, or than a lost result.
         let has_result = has_finished && !is_away;
+        let replaces_result = has_result && self.results.removed.contains(&index);
+        let is_open = |job: &Job| {
+            if job.has_finished() {
+                replaces_result && job.last_launch < task.number
+            } else {
+                is_news(job)
+            }
+        };
+        let rival = self.task_of(index);
         let is_outdated = !has_result && rival.as_ref().is_some_and(|it| it.1.number > task.number);
         if is_outdated || !self.commands.jobs().get(index).is_some_and(is_open) {
             return false;
@@ -281,6 +294,9 @@ impl Batch {
             self.header.has_strays = true;
         }
         self.commands.restart(index);
+        if self.results.removed.remove(&index) {
+            self.list_results(now);
+        }
         self.tasks.insert(task);
         self.note_change(index);
         true

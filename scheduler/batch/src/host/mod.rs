@@ -47,6 +47,7 @@ use self::batch::Batch;
 use self::deferred::DeferredEnds;
 pub use self::interface::*;
 use self::pool::Pool;
+pub use self::records::unfinished_batches;
 use self::recovery::Recovery;
 use crate::api::BatchId;
 

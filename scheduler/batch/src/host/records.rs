@@ -16,8 +16,8 @@ use std::time::Duration;
 
 use model::release::check_format;
 use model::{FrameworkId, Role};
-use scheduler_core::Timestamp;
 use scheduler_core::records::{BATCH_ENV_PREFIX, BATCH_UPLOAD_PREFIX, Records, Write};
+use scheduler_core::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use tracing::error;
 
@@ -260,6 +260,16 @@ pub(super) fn load(records: &Records, now: Duration) -> Stored {
         .filter_map(framework)
         .collect();
     stored
+}
+
+/// Returns the names of the batches that would start commands, if a scheduler took these records over.
+pub fn unfinished_batches(records: &Records) -> Vec<Name> {
+    let headers = below(records, "batch/").filter(|(id, _)| id.parse::<BatchId>().is_ok());
+    headers
+        .filter_map(|(_, json)| serde_json::from_slice::<Versioned<Header>>(json).ok())
+        .filter(|header| header.batch.ended.is_none() && header.batch.stop.is_none())
+        .map(|header| header.batch.name)
+        .collect()
 }
 
 fn load_batch(

@@ -53,13 +53,14 @@ impl Recovery {
         let is_unfinished = |it: &Batch| it.header.ended.is_none();
         // A user may have retried a batch after its end in the backup.
         let doubtful = batches.iter().filter(|it| is_restored || is_unfinished(it));
+        let since: Since = doubtful.map(first_doubtful).collect();
         Self {
-            stage: if batches.iter().any(is_unfinished) {
-                Stage::NoMaster
-            } else {
+            stage: if since.is_empty() {
                 Stage::Over
+            } else {
+                Stage::NoMaster
             },
-            since: doubtful.map(first_doubtful).collect(),
+            since,
             questions: BTreeMap::new(),
             timeout: if is_restored {
                 RESTORE_TIMEOUT

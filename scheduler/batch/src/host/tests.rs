@@ -731,9 +731,7 @@ fn restored_from_before_a_retry() -> (Site, Found) {
     (restored, Found { tasks })
 }
 
-/// A known failure: see tests/sim/known-failures.json.
 #[test]
-#[should_panic(expected = "the later result must count")]
 fn a_restored_batch_takes_a_later_result_in_place_of_a_lost_one() {
     let (mut site, found) = restored_from_before_a_retry();
     site.input(Input::Found(AGENT.parse().unwrap(), found));
@@ -744,9 +742,7 @@ fn a_restored_batch_takes_a_later_result_in_place_of_a_lost_one() {
     );
 }
 
-/// A known failure: see tests/sim/known-failures.json.
 #[test]
-#[should_panic(expected = "nothing may start before the agent has answered")]
 fn a_retry_after_a_restore_waits_until_the_agents_have_told_what_has_run() {
     let (mut site, _) = restored_from_before_a_retry();
     site.change(0, BatchRequest::Retry(None));

@@ -106,9 +106,9 @@ impl Host {
             started.unwrap_or(self.now),
         );
         let has_finished = status.state() == TaskState::TaskFinished;
-        let is_away = self.agents.is_away(&agent.value);
+        let (is_away, now) = (self.agents.is_away(&agent.value), self.now);
         let batch = self.edit(name.batch).filter(|it| it.pool == *key);
-        let is_adopted = batch.is_some_and(|it| it.adopt(task, has_finished, is_away));
+        let is_adopted = batch.is_some_and(|it| it.adopt(task, has_finished, is_away, now));
         if is_adopted && !status.state().is_terminal() {
             effects.push(Effect::Call(
                 key.clone(),

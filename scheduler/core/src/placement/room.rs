@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use extensions::descriptions::Birth;
 use messages::binary::encoded_size;
 use messages::v1::offer::{Operation, operation};
 use messages::v1::{self, Offer, OfferId, TaskInfo};
@@ -99,11 +100,12 @@ impl Room {
     }
 
     /// Takes what a task needs, or nothing. `volumes` are those that its instance has already; others
-    /// are created. With volumes, a service's CPUs and memory are reserved, too.
+    /// are created with the `births` of their paths. With volumes, a service's CPUs and memory are reserved, too.
     pub(crate) fn take(
         &mut self,
         spec: &Spec,
         volumes: &BTreeMap<String, VolumeId>,
+        births: &BTreeMap<String, Birth>,
         env: &mut Env<'_>,
     ) -> Result<Allotment, Shortage> {
         if self.is_full() {
@@ -152,7 +154,14 @@ impl Room {
                 let disk = self.find_space(&draft.usable, choice, megabytes)?;
                 draft.usable.sub_one(&disk);
                 draft.taken.add_one(disk.clone());
-                let created = self.create(disk, (volume, choice), id, false, &mut draft.operations);
+                let birth = births.get(&volume.path).ok_or(Shortage::Volume)?;
+                let created = self.create(
+                    disk,
+                    (volume, choice),
+                    (id, birth),
+                    false,
+                    &mut draft.operations,
+                );
                 created.ok_or(Shortage::Disk)?
             };
             let disk = disk_of(&resource).map(|disk| (id.clone(), disk));
@@ -184,7 +193,7 @@ impl Room {
         }
         draft.taken += &further;
         if let Some(id) = &draft.volume {
-            further = self.reserve(&further, id, false, &mut draft.operations);
+            further = self.reserve(&further, id, Vec::new(), &mut draft.operations);
         }
         Ok(own + &further)
     }
@@ -195,7 +204,8 @@ impl Room {
             return None;
         }
         let before = self.free.clone();
-        self.take(spec, &BTreeMap::new(), env).ok()?;
+        self.take(spec, &BTreeMap::new(), &BTreeMap::new(), env)
+            .ok()?;
         Some(before - &self.free)
     }
 

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use extensions::descriptions::Birth;
 use messages::v1::offer::{Operation, operation};
 use messages::v1::resource::{DiskInfo, SharedInfo, disk_info};
 use messages::v1::{self, Label, Labels};
@@ -70,21 +71,18 @@ impl Room {
         &self,
         resources: &Resources,
         id: &VolumeId,
-        is_unsized: bool,
+        further_labels: Vec<Label>,
         operations: &mut Vec<Operation>,
     ) -> Resources {
-        let label = |(key, value): (&str, &str)| Label {
-            key: key.to_owned(),
-            value: Some(value.to_owned()),
-        };
-        let mark = is_unsized.then_some((UNSIZED_VOLUME_LABEL, "true"));
-        let labels = [(VOLUME_LABEL, id.as_str())].into_iter().chain(mark);
+        let labels = [label(VOLUME_LABEL, id.as_str())]
+            .into_iter()
+            .chain(further_labels);
         let reservation = Reservation {
             kind: ReservationKind::Dynamic,
             role: self.role.clone(),
             principal: self.principal.as_deref().map(Arc::from),
             labels: Some(Labels {
-                labels: labels.map(label).collect(),
+                labels: labels.collect(),
             }),
         };
         let has_role = |it: &Resource| it.reservation_role() == Some(&self.role);
@@ -115,12 +113,16 @@ impl Room {
         &self,
         disk: Resource,
         (volume, choice): (&Volume, &DiskChoice),
-        id: &VolumeId,
+        (id, birth): (&VolumeId, &Birth),
         is_shared: bool,
         operations: &mut Vec<Operation>,
     ) -> Option<v1::Resource> {
         let disk = Resources::from_iter([disk]);
-        let reserved = self.reserve(&disk, id, choice.is_unsized, operations);
+        let mark = choice
+            .is_unsized
+            .then(|| label(UNSIZED_VOLUME_LABEL, "true"));
+        let labels = mark.into_iter().chain([birth.to_label()]).collect();
+        let reserved = self.reserve(&disk, id, labels, operations);
         let mut created = reserved.to_proto().pop()?;
         created.shared = is_shared.then_some(SharedInfo {});
         created.disk = Some(Box::new(DiskInfo {
@@ -148,7 +150,7 @@ impl Room {
     /// Creates a copy of a group's volume, which later tasks on this offer can have. Returns its ID and its disk.
     pub(crate) fn create_shared(
         &mut self,
-        name: &VolumeName,
+        (name, birth): (&VolumeName, &Birth),
         size: Option<u64>,
         env: &mut Env<'_>,
     ) -> Result<(VolumeId, Option<Disk>), Shortage> {
@@ -162,7 +164,13 @@ impl Room {
         let space = self.find_space(&self.free, choice, megabytes)?;
         let id = VolumeId::from(format!("{}{}", name.copy_prefix(), env.uuid()));
         let mut operations = Vec::new();
-        let created = self.create(space.clone(), (mount, choice), &id, true, &mut operations);
+        let created = self.create(
+            space.clone(),
+            (mount, choice),
+            (&id, birth),
+            true,
+            &mut operations,
+        );
         let created = created.ok_or(Shortage::Disk)?;
         let resource = Resource::from_proto(&created).map_err(|_| Shortage::Disk)?;
         self.free.sub_one(&space);
@@ -276,6 +284,13 @@ impl Room {
             }
         }
         self.operations.extend(unreserve(&reserved));
+    }
+}
+
+fn label(key: &str, value: &str) -> Label {
+    Label {
+        key: key.to_owned(),
+        value: Some(value.to_owned()),
     }
 }
 

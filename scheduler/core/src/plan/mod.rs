@@ -9,6 +9,7 @@ mod backoff;
 mod canary;
 #[cfg(test)]
 mod cases;
+mod lost_runs;
 mod members;
 mod pinning;
 mod routes;

@@ -30,7 +30,12 @@ impl Pinning<'_> {
         if plan.launch.is_empty() {
             // An outdated instance stays until its successor can get the volumes.
             let is_outdated = |task: &Instance| task.config != workload.serving().config;
-            return (self.absence.clone()).filter(|_| workload.tasks().any(is_outdated));
+            let has_outdated = workload.tasks().any(is_outdated);
+            plan.watches_cluster |= has_outdated
+                && workload
+                    .target()
+                    .is_some_and(|target| target.spec.task.has_group_volumes());
+            return self.absence.clone().filter(|_| has_outdated);
         }
         if self.hold.is_some() {
             plan.launch.clear();

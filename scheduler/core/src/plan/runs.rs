@@ -5,14 +5,17 @@ use std::time::Duration;
 
 use super::{Launch, Plan, Progress, STABLE_UPTIME, Situation, StopReason, Wait};
 use crate::spec::Job;
-use crate::state::{FinishedRun, Goal, Instance, Obstacle, Run, RunResult, Runs, Stage, Workload};
+use crate::state::{
+    Cause, Doubt, FinishedRun, Goal, Instance, Obstacle, Run, RunDoubt, RunResult, Runs, Stage,
+    Workload,
+};
 use crate::{Timestamp, shell_word};
 
 /// Maximum number of runs of a job that are due or in progress.
 pub const MAX_ACTIVE_RUNS: usize = 100;
 
 /// Number of ended runs that are kept for each job.
-const MAX_HISTORY: usize = 50;
+pub(super) const MAX_HISTORY: usize = 50;
 
 /// Time after which an attempt on an unreachable agent is given up, unless it has volumes.
 const UNREACHABLE_TIMEOUT: Duration = Duration::from_secs(120);
@@ -38,14 +41,21 @@ pub(super) fn plan(workload: &Workload, job: &Job, situation: &Situation<'_>) ->
         plan.review_attempt(workload, instance, situation);
     }
     let holder = plan.choose_volumes(workload);
+    let doubt = situation.unknown.doubt;
+    let is_running_unknown = |run: &Run| matches!(run.doubt, Some(RunDoubt::Running(..)));
     let allowed = if job.concurrent {
         MAX_ACTIVE_RUNS
     } else {
-        usize::from(attempted.is_empty())
+        usize::from(attempted.is_empty() && !runs.active.iter().any(is_running_unknown))
     };
-    for run in runs.active.iter().take(allowed) {
+    let (held, free): (Vec<_>, Vec<_>) = runs.active.iter().partition(|run| run.is_held(doubt));
+    if let Some(run) = held.iter().find(|run| !attempted.contains(&run.number)) {
+        plan.hold(run, workload, job, situation);
+    }
+    for run in free.into_iter().take(allowed) {
         if !attempted.contains(&run.number) && plan.is_due(run, job, situation) {
             match (&situation.wait, holder) {
+                _ if situation.unknown.is_asking => plan.obstacle = Some(Obstacle::AskingAgents),
                 (Some(Wait::For(used)), _) => {
                     plan.obstacle = Some(Obstacle::Dependency(used.clone()))
                 }
@@ -90,11 +100,28 @@ pub(crate) fn progress_of_run(job: &Workload, number: u64) -> Progress {
                 "has failed: {reason}. `mesos logs {run}` shows its output"
             ))
         }
+        Some(RunResult::Unknown) => {
+            Progress::Failed("has an unknown result, because of a restore".to_owned())
+        }
         _ => Progress::Failed("was killed or removed".to_owned()),
     }
 }
 
 impl Plan {
+    /// Says why a run in doubt waits, and asks for a new plan when the next run takes its place.
+    fn hold(&mut self, run: &Run, workload: &Workload, job: &Job, situation: &Situation<'_>) {
+        let doubt = situation.unknown.doubt;
+        self.obstacle = Some(match &run.doubt {
+            Some(RunDoubt::Running(task, _)) => Obstacle::UnknownTask(task.clone()),
+            _ if doubt.is_some_and(|doubt| doubt.unheard.is_none()) => Obstacle::AskingAgents,
+            _ => Obstacle::RunInDoubt(run.number, doubt.and_then(Doubt::awaited_host).cloned()),
+        });
+        if let Some(next) = doubt.and_then(|doubt| workload.runs.first_time_from(job, doubt.began))
+        {
+            self.has_come(next, situation.now);
+        }
+    }
+
     /// Returns whether a run's next attempt may start. The delay before a retry leaves out outages, because a new leader
     /// can't tell an outage from a former leader whose clock was behind.
     fn is_due(&mut self, run: &Run, job: &Job, situation: &Situation<'_>) -> bool {
@@ -144,14 +171,29 @@ impl Plan {
 }
 
 impl Runs {
-    /// Makes a run due, and returns its number.
+    /// Makes a run due on request, and returns its number.
     pub fn add(&mut self, due: Timestamp, arguments: Option<String>) -> u64 {
-        self.total += 1;
-        self.active.push(Run {
-            number: self.total,
+        self.push(Run {
             due,
             arguments,
             ..Run::default()
+        })
+    }
+
+    /// Makes a run due for another cause, and returns its number.
+    pub(crate) fn add_for(&mut self, cause: Cause, due: Timestamp) -> u64 {
+        self.push(Run {
+            due,
+            cause,
+            ..Run::default()
+        })
+    }
+
+    fn push(&mut self, run: Run) -> u64 {
+        self.total += 1;
+        self.active.push(Run {
+            number: self.total,
+            ..run
         });
         self.total
     }
@@ -228,7 +270,7 @@ impl Runs {
                 self.errors_since_success += 1;
                 self.last_error = Some(now);
             }
-            RunResult::Killed | RunResult::Skipped => {}
+            RunResult::Killed | RunResult::Skipped | RunResult::Unknown => {}
         }
         // A run that is killed between two attempts still has the output of the earlier one.
         let last = attempt.map(|it| (it.task_id.clone(), it.agent.id.clone()));
@@ -243,6 +285,7 @@ impl Runs {
             host: attempt.map(|it| it.agent.host.clone()),
             agent_id,
             previous: run.previous,
+            deployment: run.cause.deployment(),
             result,
         };
         if self.history.len() >= MAX_HISTORY {

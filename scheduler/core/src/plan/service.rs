@@ -123,7 +123,10 @@ impl<'a> Planner<'a, '_> {
                 self.members.push(member);
             }
         }
-        let current = self.members.iter().filter(|it| it.is_current).count();
+        // A finished instance may be the replacement of an unreachable one, which a new leader has yet to write off.
+        let displaces =
+            |member: &&Member<'_>| member.is_current && member.instance.phase != Phase::Unreachable;
+        let current = self.members.iter().filter(displaces).count();
         self.count_finished(|_| true, self.wanted.saturating_sub(current));
         let is_rollout = |instance: &Instance| instance.config != self.target.config;
         let (min_available, max_total) =

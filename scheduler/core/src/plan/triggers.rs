@@ -1,19 +1,12 @@
 //! The times at which runs of a job become due.
 
-use std::iter::successors;
-use std::ops::Range;
+use std::mem;
 use std::time::Duration;
 
 use super::runs::MAX_ACTIVE_RUNS;
-use crate::Timestamp;
 use crate::spec::{Job, Schedule, Times, Trigger};
-use crate::state::{FinishedRun, Run, RunResult, Runs};
-
-/// Number of a schedule's times that are counted one by one. Each further second counts as one.
-const MAX_COUNTED_TIMES: usize = 1000;
-
-/// Number of triggered runs that a lost state may have had, if the job resumes. Such a run finds its progress by its number.
-const MAX_LOST_TRIGGERS: u64 = 100;
+use crate::state::{Cause, FinishedRun, RunResult, Runs};
+use crate::{Name, Timestamp};
 
 impl Runs {
     /// Takes a new definition of a job. `before` is the former one, unless the job is new.
@@ -82,7 +75,7 @@ impl Runs {
         }
     }
 
-    fn times(&self, job: &Job) -> Option<Times> {
+    pub(super) fn times(&self, job: &Job) -> Option<Times> {
         match &job.trigger {
             Trigger::Schedule(schedule) => schedule.times(self.scheduled).ok(),
             Trigger::Manual | Trigger::Parents(_) | Trigger::Deploy(_) => None,
@@ -95,7 +88,7 @@ impl Runs {
         finished.chain(self.active.iter().map(|run| run.due)).max()
     }
 
-    fn have_parents_finished(&self, job: &Job) -> bool {
+    pub(crate) fn have_parents_finished(&self, job: &Job) -> bool {
         let has_finished = |parent| self.finished_parents.contains(parent);
         matches!(&job.trigger, Trigger::Parents(parents) if parents.iter().all(has_finished))
     }
@@ -112,7 +105,8 @@ impl Runs {
             Trigger::Parents(_) => {
                 if self.have_parents_finished(job) {
                     self.finished_parents.clear();
-                    self.add(now, None);
+                    let parents = mem::take(&mut self.parent_runs);
+                    self.add_for(Cause::Parents(parents), now);
                 }
                 None
             }
@@ -127,7 +121,7 @@ impl Runs {
                     None => Some(missed),
                 };
                 self.pass(&times, now);
-                let number = self.add(due.unwrap_or(missed), None);
+                let number = self.add_for(Cause::Schedule { until: now.0 }, due.unwrap_or(missed));
                 match due {
                     Some(_) => None,
                     None => self.finish(number, None, RunResult::Skipped, now),
@@ -142,41 +136,20 @@ impl Runs {
         self.next = times.after(now).filter(|_| self.remaining != Some(0));
     }
 
-    /// Gives up the numbers that a later state may have used in the time `lost`. If a run must start only once, returns
-    /// the numbers of the scheduled runs that are due, and that the later state may have started.
-    pub(crate) fn leave_to_lost_state(&mut self, job: &Job, lost: &Range<Timestamp>) -> Vec<u64> {
-        if job.resume {
-            self.total += MAX_LOST_TRIGGERS;
-        }
-        let Some(times) = self.times(job) else {
-            return Vec::new();
-        };
-        let starts_once = job.retries == 0 && !job.resume;
-        if let Some(missed) = self.next.filter(|it| starts_once && *it < lost.end) {
-            self.pass(&times, lost.end);
-            self.add(missed, None);
-        }
-        if self.next.is_some() {
-            self.total += most_runs(&times, lost.start.max(self.scheduled)..lost.end);
-        }
-        // The time of a triggered run is that of its request.
-        let is_scheduled =
-            |due| due == self.scheduled || times.after(due - Duration::from_millis(1)) == Some(due);
-        let may_have_run =
-            |it: &&Run| it.launches == 0 && it.due < lost.end && is_scheduled(it.due);
-        let doubtful = self
-            .active
-            .iter()
-            .filter(|it| starts_once && may_have_run(it));
-        doubtful.map(|it| it.number).collect()
+    /// Returns the first time of the job's schedule that is not before `start`.
+    pub(crate) fn first_time_from(&self, job: &Job, start: Timestamp) -> Option<Timestamp> {
+        self.times(job)?.after(start - Duration::from_millis(1))
     }
-}
 
-/// Returns the highest number of runs that a schedule can have caused in a span of time.
-fn most_runs(times: &Times, span: Range<Timestamp>) -> u64 {
-    let all = successors(times.after(span.start), |it| times.after(*it));
-    let mut within = all.take_while(|it| *it < span.end);
-    let counted = within.by_ref().take(MAX_COUNTED_TIMES).count() as u64;
-    let rest = within.next().map(|it| span.end.since(it).as_secs() + 1);
-    counted + rest.unwrap_or(0)
+    /// Counts a parent's successful run toward the next run.
+    pub(crate) fn record_parent(&mut self, parent: &Name, number: u64, is_in_doubt: bool) {
+        self.finished_parents.insert(parent.clone());
+        let latest = self.parent_runs.entry(parent.to_string()).or_default();
+        *latest = if is_in_doubt {
+            number.max(*latest)
+        } else {
+            number
+        };
+        self.is_parent_in_doubt = is_in_doubt;
+    }
 }

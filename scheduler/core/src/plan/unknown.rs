@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Launch;
 use crate::spec::Service;
-use crate::state::{Obstacle, Restored, Workload, instance_of};
+use crate::state::{Doubt, Obstacle, Restored, Workload, instance_of};
 use crate::{InstanceId, Timestamp, VolumeId};
 
 /// The facts about such tasks and volumes.
@@ -12,6 +12,10 @@ use crate::{InstanceId, Timestamp, VolumeId};
 pub(crate) struct Unknown<'a> {
     /// Those that were found, unless the workload has abandoned them.
     pub(crate) restored: Option<&'a Restored>,
+    /// The doubt about runs after a restore.
+    pub(crate) doubt: Option<&'a Doubt>,
+    /// Whether a new leader still asks the agents what has run.
+    pub(crate) is_asking: bool,
     /// An unknown copy that may hold the data which a new instance would lack.
     pub(crate) stray: Option<&'a VolumeId>,
     /// For each instance in doubt, an unknown copy that may be later than its own.
@@ -48,6 +52,12 @@ impl Unknown<'_> {
         let Some(restored) = self.restored else {
             return (launches, None);
         };
+        let newer = restored
+            .newer_writer(workload)
+            .filter(|_| !launches.is_empty());
+        if newer.is_some() {
+            launches.clear();
+        }
         let tasks = Vec::from_iter(restored.tasks_of(&workload.name).map(|(id, _)| id));
         let mut others =
             BTreeSet::from_iter(tasks.iter().filter_map(|id| Some(instance_of(id)?.0)));
@@ -84,7 +94,12 @@ impl Unknown<'_> {
         let against_new = against_new.flatten();
         launches.retain(|it| !is_new(it) || against_new.is_none());
         let task = tasks.first().map(|&id| Obstacle::UnknownTask(id.clone()));
-        (launches, task.or(rival).or(against_new))
+        (
+            launches,
+            task.or(newer.map(Obstacle::NewerData))
+                .or(rival)
+                .or(against_new),
+        )
     }
 
     /// Returns why a new instance might double a singleton, or start on an empty volume beside its data.

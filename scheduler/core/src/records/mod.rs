@@ -2,7 +2,7 @@
 //!
 //! | key | value |
 //! | --- | --- |
-//! | `scheduler` | the format, the framework's ID, the uptime, and the times of the latest version and launch |
+//! | `scheduler` | the format, the framework's ID, the uptime, the revision, and the times of the latest version and launch |
 //! | `workload/NAME` | which version is current, the backoff, a job's runs |
 //! | `workload/NAME@version/VERSION` | a definition |
 //! | `workload/NAME@outcome/VERSION` | the end of that version's rollout |
@@ -52,7 +52,11 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// and checks that only gate. Format 8 has added the records of volumes and of the tasks that were given up.
 /// Format 9 has added resolved images and their gate, the files of containers, stopped services, `restart: never`,
 /// and detached batches. Format 10 has added further private networks, and ports with `mode: host`.
-const FORMAT: u32 = 10;
+/// Format 11 has added the revision, the causes of runs, the doubt after a restore, and the result `Unknown`.
+const FORMAT: u32 = 11;
+
+/// The launches of earlier formats had no notes for agents to remember.
+const FIRST_FORMAT_WITH_REVISION: u32 = 11;
 
 /// Earlier formats stored the copies of volumes with instances.
 const FIRST_FORMAT_WITH_VOLUMES: u32 = 8;
@@ -129,6 +133,8 @@ struct Header {
     #[serde(default)]
     launched: Timestamp,
     #[serde(default)]
+    revision: Timestamp,
+    #[serde(default)]
     uptime: Uptime,
 }
 
@@ -198,6 +204,7 @@ impl Header {
             framework_id: state.framework_id.clone(),
             version: state.version,
             launched: state.launched,
+            revision: state.revision,
             uptime: state.uptime.clone(),
         }
     }
@@ -420,7 +427,7 @@ pub fn load(records: &Records) -> Result<State, RecordError> {
         check_format(header.format, FORMAT)?;
         (state.framework_id, state.version) = (header.framework_id, header.version);
         (state.launched, format) = (header.launched, header.format);
-        state.uptime = header.uptime;
+        (state.uptime, state.revision) = (header.uptime, header.revision);
     }
     let mut past = Vec::new();
     for (key, value) in records {
@@ -473,6 +480,13 @@ pub fn load(records: &Records) -> Result<State, RecordError> {
     }
     past.sort_by_key(|it| (it.end.as_ref().map(|(time, _)| *time), it.version));
     state.past_deployments = past.into_iter().collect();
+    if let Some(restored) = state
+        .restored
+        .as_mut()
+        .filter(|_| format < FIRST_FORMAT_WITH_REVISION)
+    {
+        Arc::make_mut(restored).lacks_revision = true;
+    }
     if format < FIRST_FORMAT_WITH_VOLUMES {
         let former = state.clone();
         former_volumes::migrate(&mut state, records)?;

@@ -56,6 +56,8 @@ pub(crate) enum Changed {
     GroupVolumes(Name),
     /// The answers of agents about their copies.
     Descriptions,
+    /// The answers of agents about the launches that they remember.
+    Memories,
     /// The proxies or their lists.
     Proxies,
     /// The state of this published port at some proxy.
@@ -106,6 +108,7 @@ impl Changed {
             | Self::Proxies
             | Self::Unknown
             | Self::Descriptions
+            | Self::Memories
             | Self::NetworkSupport => queue.add_cluster_watchers(),
             Self::Network(group) => queue.add(store.all_in_network(group).map(|it| &it.name)),
             Self::Routers(group) => {
@@ -135,7 +138,7 @@ impl Changed {
         match self {
             Self::Subscribed | Self::Groups | Self::VolumesNeedOffers => true,
             Self::AgentRestarted | Self::NetworkSupport | Self::DrainEnded(_) => true,
-            Self::Descriptions => {
+            Self::Descriptions | Self::Memories => {
                 (queue.iter()).any(|(_, it)| it.revision.spec.task.has_persistent_volumes())
             }
             // The workload's constraints may now allow the task's agent.

@@ -4,8 +4,8 @@ use messages::v1::master::response::get_agents::Agent;
 
 use super::handle::{
     Deployer, DescriptionHandler, Launcher, NetworkHandler, VolumeHandler, VolumeMover, adoption,
-    claims, drains, migrations, offers, probes, rebalancing, reconciliation, reports, restore,
-    rollouts, runs, secrets, stops, subscription, updates, volume_requests,
+    claims, drains, migrations, offers, probes, rebalancing, recall, reconciliation, reports,
+    restore, rollouts, runs, secrets, stops, subscription, updates, volume_requests,
 };
 use super::parts::DrainCause;
 use super::update::Update;
@@ -31,10 +31,14 @@ impl Scheduler {
             Input::Disconnected => subscription::disconnected(store, session),
             Input::FrameworkRemoved => {
                 subscription::framework_removed(store, session, turn);
+                recall::framework_removed(store);
                 self.routers.doubt_all();
             }
             Input::Offers(offers) => {
                 let mut rooms = offers::read(agents, &self.settings, &offers, turn);
+                for known in rooms.iter().filter_map(|room| agents.get(&room.agent.id)) {
+                    self.memories.ask(&known.agent);
+                }
                 let mut descriptions = self.description_handler();
                 descriptions.offered(&rooms);
                 descriptions.take_own_copies(turn);
@@ -50,7 +54,7 @@ impl Scheduler {
                     &self.settings,
                     &self.ports,
                     &self.routers,
-                    (&self.descriptions, &self.agents),
+                    (&self.descriptions, &self.memories, &self.agents),
                 );
                 let queue = &mut self.launch_queue;
                 offers::place(
@@ -64,9 +68,11 @@ impl Scheduler {
             }
             Input::InverseOffers(offers) => drains::inverse_offered(store, agents, offers, turn),
             Input::Update(status) => {
-                let mut update = Update::parse(&status);
+                let update = Update::parse(&status);
                 reports::note_marker(session, &update, turn);
-                updates::received(store, session, &mut self.failures, &mut update, turn);
+                if let Some(mut update) = recall::correct(store, &mut self.memories, &update) {
+                    updates::received(store, session, &mut self.failures, &mut update, turn);
+                }
                 updates::note_lost_agent(agents, &update);
                 if update.uuid.is_some() {
                     turn.effects.push(Effect::Acknowledge(status));
@@ -77,11 +83,19 @@ impl Scheduler {
             Input::Agents(list @ Some(_)) => self.dispatch_agent_list(list, turn),
             Input::AgentsRefused => self.dispatch_agent_list(None, turn),
             Input::Described(agent, described) => {
-                self.description_handler().described(agent, described, turn)
+                self.description_handler().described(agent, described, turn);
+                self.agents
+                    .set_lost_folders(self.descriptions.lost_folders());
             }
             Input::ImageResolved(agent, answer) => self.images.record(agent, answer),
             Input::FilesReleased(agent, ids) => self.images.record_release(agent, &ids),
-            Input::UnreachableAgents(hosts) => restore::set_absent_agents(store, agents, hosts),
+            Input::Recalled(agent, answer) => {
+                recall::answered(store, session, &mut self.memories, agent, answer, turn)
+            }
+            Input::MissingAgents(missing) => {
+                restore::review_missing_agents(store, agents, &missing);
+                recall::review_unheard(store, agents, &self.memories, &missing);
+            }
             Input::Tasks(tasks) => {
                 self.unknown_tasks.record(store, &tasks);
                 self.unknown_tasks
@@ -98,8 +112,12 @@ impl Scheduler {
                     self.ports.record_report(&proxy, report, turn.now);
                 }
             }
-            Input::NetworksReported(agent, report) => {
-                self.network_handler().reported(agent, report, turn)
+            Input::NetworksReported(address, report) => {
+                // This agent can be asked, even if the master doesn't reach it.
+                if let Some((agent, _)) = self.routers.support(address) {
+                    self.memories.await_machine(agent);
+                }
+                self.network_handler().reported(address, report, turn)
             }
             Input::Groups(groups) => {
                 self.settings.set_groups(groups, store);
@@ -136,6 +154,7 @@ impl Scheduler {
             Request::Evacuate(agent) => drains::evacuate(store, agents, &agent, turn),
             Request::EndEvacuation(agent) => agents.end_drain(&agent, DrainCause::Request),
             Request::Adopt(name, adoption) => {
+                adoption::check_described(&self.descriptions, agents, &adoption)?;
                 adoption::adopt(store, agents, &self.ports, &name, adoption, turn)?
             }
             Request::Abandon(name) => {
@@ -184,6 +203,7 @@ impl Scheduler {
     fn dispatch_agent_list(&mut self, list: Option<Vec<Agent>>, turn: &mut Turn<'_, '_>) {
         self.agents
             .record_list(list, self.settings.roles(), turn.now);
+        self.memories.agents_listed(&self.agents, turn.env.now);
         migrations::add_agent_ports(&mut self.store, &mut self.agents);
         self.volume_handler().agents_listed(turn);
         self.volume_mover().agents_listed(turn.now);
@@ -191,7 +211,7 @@ impl Scheduler {
         let (store, agents) = (&mut self.store, &self.agents);
         migrations::add_disks(store, agents);
         restore::review_absent_agents(store, &mut self.session, agents, turn);
-        restore::note_unknown_volumes(store, agents, turn.now);
+        restore::note_unknown_volumes(store, agents, &self.settings.config().name, turn.now);
         rebalancing::check(store, &self.settings, agents);
         let claim = claims::for_discarded(store, agents, &self.settings.config().role);
         self.claims.set_discarded(claim);
@@ -221,6 +241,7 @@ impl Scheduler {
                 rebalancing::request_check(&self.store, &self.session, &mut self.agents, turn)
             }
             Timer::Router(agent) => self.network_handler().expire(agent, turn.env.now),
+            Timer::Recall(agent) => self.memories.expire(agent, turn.env.now),
             Timer::SearchCopies => self.descriptions.want_list(),
             Timer::ListAgents | Timer::ReportsDue | Timer::Describe(_) | Timer::ImageRequests => {}
         }
@@ -277,6 +298,7 @@ impl Scheduler {
             store: &mut self.store,
             descriptions: &mut self.descriptions,
             session: &mut self.session,
+            volumes: &mut self.volumes,
             agents: &self.agents,
         }
     }

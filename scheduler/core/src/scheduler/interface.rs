@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use extensions::descriptions::{Describe, Described};
 use extensions::images::{Release, Released, Resolve, Resolved};
+use extensions::launches::{Recall, Recalled};
 use extensions::team_usage::UsageTable;
 use messages::v1::master::response::get_agents;
 use messages::v1::offer::Operation;
@@ -17,6 +18,7 @@ use model::uploads::Upload;
 use model::{AgentId, FrameworkId, TaskId};
 
 use super::{CheckId, Groups, ProbeRequest, ProbeResult};
+use crate::Timestamp;
 use crate::access::Client;
 use crate::event::Event;
 use crate::proxy::{Report, Routing};
@@ -68,8 +70,10 @@ pub enum Input {
     ImageResolved(SocketAddr, Resolved),
     /// The answer of the agent at this address to [`Effect::ReleaseFiles`].
     FilesReleased(SocketAddr, Released),
-    /// The result of [`Effect::ListUnreachableAgents`], with their hosts. Empty if the master can't name them.
-    UnreachableAgents(BTreeMap<AgentId, String>),
+    /// The answer of the agent at this address to [`Effect::Recall`].
+    Recalled(SocketAddr, Recalled),
+    /// The result of [`Effect::ListMissingAgents`]. Empty if the master can't name them.
+    MissingAgents(MissingAgents),
     /// The result of [`Effect::ListTasks`]. Empty if the master did not tell.
     Tasks(Vec<Task>),
     /// Changed settings of the groups. The framework must then have the new [roles](super::Scheduler::roles).
@@ -110,7 +114,9 @@ pub enum Effect {
     /// Asks the master for its agents.
     ListAgents,
     /// Asks the master for the agents that it has stopped waiting for. Without an answer, the next list repeats this.
-    ListUnreachableAgents,
+    ListMissingAgents,
+    /// Asks the agent at this address for the launches that it remembers.
+    Recall(SocketAddr, Recall),
     /// Asks the master for the tasks that have not ended.
     ListTasks,
     /// Sends descriptions of copies, or only a question, to the agent at this address.
@@ -125,6 +131,15 @@ pub enum Effect {
     Route(Routing),
     /// Sends lists of private networks, or only a question, to the agent at this address.
     UpdateNetworks(SocketAddr, extensions::networks::Update),
+}
+
+/// The agents that the master no longer lists.
+#[derive(Debug, Clone, Default)]
+pub struct MissingAgents {
+    /// The hosts of those that may return.
+    pub unreachable: BTreeMap<AgentId, String>,
+    /// Those that an operator has declared gone, each with the time of that.
+    pub gone: BTreeMap<AgentId, Timestamp>,
 }
 
 /// A task on its agent.

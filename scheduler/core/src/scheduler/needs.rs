@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use model::Role;
 
 use super::parts::{
-    Agents, Descriptions, LaunchQueue, ListState, PlanQueue, Settings, Store, Volumes,
+    Agents, Descriptions, LaunchQueue, ListState, Memories, PlanQueue, Settings, Store, Volumes,
 };
 
 pub(super) struct Needs<'a> {
@@ -13,6 +13,7 @@ pub(super) struct Needs<'a> {
     pub(super) agents: &'a Agents,
     pub(super) volumes: &'a Volumes,
     pub(super) descriptions: &'a Descriptions,
+    pub(super) memories: &'a Memories,
 }
 
 impl Needs<'_> {
@@ -29,9 +30,10 @@ impl Needs<'_> {
             || (is_useful && self.agents.list_state() != ListState::Refused)
     }
 
-    /// Returns whether to ask for the agents once, to look for copies that the state doesn't have.
+    /// Returns whether to ask for the agents once, to look for launches and copies that the state doesn't have.
     pub(super) fn survey(&self) -> bool {
-        self.descriptions.wants_list() && self.agents.list_state() != ListState::Refused
+        (self.descriptions.wants_list() || self.memories.wants_list())
+            && self.agents.list_state() != ListState::Refused
     }
 
     /// Returns whether offers are needed for other things than launches: for volumes, or in place of the list of agents.

@@ -9,8 +9,8 @@ use runtime_core::Env;
 
 use super::handle::claims::Claimer;
 use super::handle::{
-    claims, deployments, images, plans, proxies, rebalancing, reconciliation, restore, rollouts,
-    runs, used_ports, volumes,
+    claims, deployments, images, plans, proxies, rebalancing, recall, reconciliation, restore,
+    rollouts, runs, used_ports, volumes,
 };
 use super::needs::Needs;
 use super::situation::fit::Fit;
@@ -20,12 +20,14 @@ use crate::{Name, Timestamp};
 
 impl Scheduler {
     pub(super) fn end_batch(&mut self, turn: &mut Turn<'_, '_>) {
-        self.network_handler().review_unknown();
-        self.description_handler().take_own_copies(turn);
         if self.session.is_subscribed() {
-            self.descriptions.send(&mut self.store, &self.agents, turn);
+            self.memories.send(turn);
         }
+        self.network_handler().review_unknown();
+        self.review_copies(turn);
         self.plan_changed(turn);
+        // The plans may have removed a volume that stood in the way of an unknown copy.
+        self.review_copies(turn);
         self.review_images(turn);
         self.plan_changed(turn);
         proxies::narrow_inherited_routes(&self.store, &self.session, &mut self.ports, turn.now);
@@ -65,9 +67,18 @@ impl Scheduler {
         }
     }
 
+    fn review_copies(&mut self, turn: &mut Turn<'_, '_>) {
+        self.description_handler().take_own_copies(turn);
+        if self.session.is_subscribed() {
+            self.descriptions.send(&mut self.store, &self.agents, turn);
+        }
+    }
+
     /// Plans in rounds until nothing changes. Carrying out a plan and ending a deployment are changes, too.
     pub(super) fn plan_changed(&mut self, turn: &mut Turn<'_, '_>) {
         let mut touched = BTreeSet::new();
+        self.memories.note_doubt(self.store.doubt());
+        recall::take_over_runs(&mut self.store, &mut self.memories, turn);
         loop {
             volumes::discard_unused(&mut self.store, &mut self.volumes, turn.now);
             self.propagate_changes();
@@ -102,6 +113,7 @@ impl Scheduler {
             self.failures.take_changes(),
             self.volumes.take_changes(),
             self.descriptions.take_changes(),
+            self.memories.take_changes(),
             self.images.take_changes(),
             self.ports.take_changes(),
             self.routers.take_changes(),
@@ -125,7 +137,7 @@ impl Scheduler {
     fn plan_workload(&mut self, name: &Name, turn: &mut Turn<'_, '_>) {
         let (store, session) = (&mut self.store, &self.session);
         // These steps change the workload, and so come before its plan, which only reads it.
-        runs::advance(store, name, turn);
+        runs::advance(store, &self.agents, name, turn);
         volumes::discard_wiped(store, name, turn.now);
         images::release_files(store, &mut self.images, name);
         let mut wait = rollouts::start_unless_waiting(store, name, turn.now);
@@ -147,7 +159,7 @@ impl Scheduler {
         let facts = situation::gather(
             &fit,
             store,
-            session,
+            (session, &self.memories),
             &self.settings,
             (&self.ports, &self.routers, &self.descriptions),
             wait,
@@ -202,6 +214,7 @@ impl Scheduler {
             agents: &self.agents,
             volumes: &self.volumes,
             descriptions: &self.descriptions,
+            memories: &self.memories,
         }
     }
 

@@ -48,6 +48,8 @@ pub(crate) enum Timer {
     SearchCopies,
     /// Causes a tick when the request to the agent at this address is due again, or has timed out.
     Describe(SocketAddr),
+    /// Asks the agent at this address again what it remembers, or notices that it has not answered.
+    Recall(SocketAddr),
     /// Causes a tick when a request about images or files is due again.
     ImageRequests,
     /// Asks the agent at this address about its networks, or notices that it has not answered.

@@ -34,6 +34,7 @@ const ENDS_BY_SIGNAL: [&str; 5] = [
 const MAX_MESSAGE_BYTES: usize = 1000;
 
 /// The facts in a status update.
+#[derive(Clone)]
 pub(crate) struct Update {
     pub(crate) task_id: TaskId,
     pub(crate) agent_id: Option<AgentId>,

@@ -18,6 +18,22 @@ impl Task {
         format!("{PREFIX}{hash:016x}")
     }
 
+    /// Returns a hash of its images and commands. The same program can read its data, whatever its settings are.
+    pub(crate) fn program_hash(&self) -> u64 {
+        let resolved = self.resolved_image().map(|resolved| &resolved.image.name);
+        let containers = self
+            .containers()
+            .iter()
+            .map(|container| container.task.program_hash());
+        let parts = json!([
+            self.command,
+            self.image(),
+            resolved,
+            containers.collect::<Vec<_>>()
+        ]);
+        stable_hash(&parts.to_string())
+    }
+
     fn parts(&self) -> Value {
         let ports = self.ports.iter();
         let ports = Vec::from_iter(ports.map(|it| (&it.name, it.container, it.publish)));

@@ -5,6 +5,7 @@ mod availability;
 mod balance;
 mod container_files;
 mod deployment;
+mod doubt;
 mod finished;
 mod gates;
 mod image;
@@ -32,6 +33,7 @@ pub use availability::Availability;
 pub use balance::{Move, Rebalance};
 pub use container_files::ContainerFiles;
 pub use deployment::{Action, ActionKind, Deployment, Outcome};
+pub use doubt::{Doubt, RunDoubt};
 pub use finished::FinishedInstance;
 pub use gates::{Gates, ImageGate};
 pub use image::{ExposedPort, ImageDeclarations};
@@ -40,7 +42,7 @@ pub(crate) use network::Contents;
 pub use network::{GroupNetwork, NetworkFault, NetworkSupport};
 pub use restored::{Restored, UnknownVolume};
 pub(crate) use restored::{instance_of, instance_prefix};
-pub use runs::{FinishedRun, Run, RunResult, Runs};
+pub use runs::{Cause, FinishedRun, JobTrouble, Run, RunResult, Runs};
 pub use uptime::Uptime;
 pub use volume::{CopyState, Disk, Owner, Successor, Volume, VolumeCopy, VolumeName};
 pub(crate) use volume_consumers::connected_parts;
@@ -62,6 +64,8 @@ pub struct State {
     pub version: Version,
     /// The latest time that a task's ID may have.
     pub launched: Timestamp,
+    /// The revision of the latest launch. It only grows, and agents remember the highest that they have seen.
+    pub revision: Timestamp,
     /// The time that counts for timeouts.
     pub uptime: Uptime,
     /// Services and jobs, also removed ones that still have tasks or volumes. See [`Self::workload`].

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use extensions::descriptions::Birth;
 use model::resources::Resource;
 use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 
-use super::{Owner, State, VolumeName, Workload};
-use crate::{InstanceId, Name, Timestamp, VolumeId};
+use super::{Doubt, Owner, State, VolumeName, Workload};
+use crate::{InstanceId, Name, Timestamp, Version, VolumeId, earlier_releases};
 
 /// Length of a UUID as text.
 const UUID_BYTES: usize = 36;
@@ -31,6 +32,15 @@ pub struct Restored {
     /// The copies that were adopted since the restore.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub adopted_copies: BTreeSet<VolumeId>,
+    /// The doubt about runs. `None` until a leader has read the restored state.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub doubt: Option<Doubt>,
+    /// The services on whose volumes a lost version has run another program, each with that version.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub newer_data: BTreeMap<Name, Version>,
+    /// Whether the records are from release 1.14 or earlier.
+    #[serde(skip)]
+    pub lacks_revision: bool,
 }
 
 /// A persistent volume that no instance has.
@@ -48,6 +58,12 @@ pub struct UnknownVolume {
     /// The volume that it says it is a copy of. Its service is missing, or another copy has the same claim.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub volume: Option<VolumeName>,
+    /// The label that it got at its creation. Earlier releases gave none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub birth: Option<Birth>,
+    /// Whether a move or an import was filling it, and nothing says that this has finished. Nothing waits for such a copy.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unfinished: bool,
 }
 
 impl Restored {
@@ -61,37 +77,46 @@ impl Restored {
         self.absent.iter().flat_map(BTreeMap::values)
     }
 
-    /// Returns an unknown copy that says it belongs to a group's volume, by its description or else by its ID.
-    pub(crate) fn copy_for(&self, volume: &VolumeName) -> Option<&VolumeId> {
-        let prefix = volume.copy_prefix();
-        let is_own = |(id, it): &(&VolumeId, &UnknownVolume)| match &it.volume {
-            Some(described) => described == volume,
-            None => id.as_str().starts_with(&prefix),
-        };
-        self.volumes.iter().find(is_own).map(|(id, _)| id)
+    /// Iterates over the unknown copies that a volume could use.
+    fn usable_copies(&self) -> impl Iterator<Item = (&VolumeId, &UnknownVolume)> {
+        self.volumes.iter().filter(|(_, copy)| !copy.is_unfinished)
     }
 
-    /// Returns an unknown copy that may hold data of a workload's instances, or of one of them. A copy without a
-    /// description has only its path and its role to tell.
+    /// Returns an unknown copy of a group's volume.
+    pub(crate) fn copy_for(&self, volume: &VolumeName) -> Option<&VolumeId> {
+        let is_own = |(id, copy): &(&VolumeId, &UnknownVolume)| match &copy.volume {
+            Some(named) => named == volume,
+            None => earlier_releases::may_be_copy_of(id, volume),
+        };
+        self.usable_copies().find(is_own).map(|(id, _)| id)
+    }
+
+    /// Returns an unknown copy that may hold data of a workload's instances, or of one of them.
     pub(crate) fn own_copy_for(
         &self,
         workload: &Workload,
         instance: Option<&InstanceId>,
         role: &str,
     ) -> Option<&VolumeId> {
-        let task = &workload.spec().task;
-        let is_own =
-            |(_, it): &(&VolumeId, &UnknownVolume)| match it.volume.as_ref().map(|it| &it.owner) {
-                Some(Owner::Group(_)) => false,
-                Some(Owner::Instance(name, id)) => {
-                    *name == workload.name && instance.is_none_or(|it| it == id)
-                }
-                None => {
-                    task.own_volumes().any(|(own, _)| own.path == it.path)
-                        && it.role.as_ref().is_none_or(|it| it == role)
-                }
+        let is_own = |(_, copy): &(&VolumeId, &UnknownVolume)| {
+            let volume = match (&copy.volume, &copy.birth) {
+                (Some(volume), _) => Some(volume.clone()),
+                (None, Some(birth)) => VolumeName::of_birth(birth, &workload.name),
+                (None, None) => return earlier_releases::may_belong_to(copy, workload, role),
             };
-        self.volumes.iter().find(is_own).map(|(id, _)| id)
+            matches!(volume.map(|volume| volume.owner), Some(Owner::Instance(name, id))
+                if name == workload.name && instance.is_none_or(|wanted| *wanted == id))
+        };
+        self.usable_copies().find(is_own).map(|(id, _)| id)
+    }
+
+    /// Returns the lost version that has written to a service's volumes, while the service has only the restored ones.
+    pub(crate) fn newer_writer(&self, service: &Workload) -> Option<Version> {
+        let is_restored = service.serving().config <= self.doubt.as_ref()?.version;
+        self.newer_data
+            .get(&service.name)
+            .copied()
+            .filter(|_| is_restored)
     }
 
     /// Iterates over the unknown tasks whose IDs say that they belong to a service or job.
@@ -117,6 +142,8 @@ impl UnknownVolume {
             path: resource.disk()?.volume.as_ref()?.container_path.clone(),
             role: resource.reservation_role().map(ToString::to_string),
             volume: None,
+            birth: Birth::of(resource),
+            is_unfinished: false,
         };
         Some((resource.persistence_id()?.into(), volume))
     }

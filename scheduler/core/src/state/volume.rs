@@ -8,11 +8,11 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
-use extensions::descriptions::Description;
 pub use extensions::descriptions::Successor;
+use extensions::descriptions::{Birth, Description};
 use serde::{Deserialize, Serialize};
 
-use super::{Agent, Instance, State, VolumeMove};
+use super::{Agent, Instance, State, VolumeMove, instance_prefix};
 use crate::spec::{GroupVolume, PLACEHOLDER_PATH, Task, stable_hash};
 use crate::{InstanceId, Name, Timestamp, VolumeId};
 
@@ -137,6 +137,35 @@ impl VolumeName {
             None => Owner::Group(owner),
         };
         Some(Self { owner, name })
+    }
+
+    /// Names the volume for which a copy was created, if it has this owner.
+    pub(crate) fn of_birth(birth: &Birth, owner: &Name) -> Option<Self> {
+        (stable_hash(owner.as_str()) == birth.owner_hash).then(|| Self {
+            owner: match &birth.instance {
+                Some(uuid) => Owner::Instance(
+                    owner.clone(),
+                    format!("{}{uuid}", instance_prefix(owner)).into(),
+                ),
+                None => Owner::Group(owner.clone()),
+            },
+            name: birth.name.clone(),
+        })
+    }
+
+    /// Describes its copy of a generation.
+    pub(crate) fn describe(&self, generation: u32, scheduler: &str) -> Description {
+        Description {
+            scheduler: scheduler.to_owned(),
+            owner: self.owner.name().to_string(),
+            instance: match &self.owner {
+                Owner::Group(_) => None,
+                Owner::Instance(_, id) => Some(id.to_string()),
+            },
+            name: self.name.clone(),
+            generation,
+            replaced_by: None,
+        }
     }
 
     /// Returns whether it has no data, and only holds an instance's place. `spec/volume.rs` says why.
@@ -286,15 +315,8 @@ impl Volume {
     /// Returns the description that the agent of a copy should store.
     pub(crate) fn describe(&self, copy: &VolumeCopy, scheduler: &str) -> Description {
         Description {
-            scheduler: scheduler.to_owned(),
-            owner: self.name.owner.name().to_string(),
-            instance: match &self.name.owner {
-                Owner::Group(_) => None,
-                Owner::Instance(_, id) => Some(id.to_string()),
-            },
-            name: self.name.name.clone(),
-            generation: copy.generation,
             replaced_by: copy.successor().cloned(),
+            ..self.name.describe(copy.generation, scheduler)
         }
     }
 
@@ -378,6 +400,39 @@ impl VolumeCopy {
 // === impl State ===
 
 impl State {
+    /// Names the next copy of a volume.
+    pub(crate) fn birth(&self, name: &VolumeName, scheduler: &str, is_incoming: bool) -> Birth {
+        let generation = self
+            .volumes
+            .get(name)
+            .map_or(1, |volume| volume.next_generation());
+        let instance = match &name.owner {
+            Owner::Group(_) => None,
+            Owner::Instance(workload, id) => id.as_str().strip_prefix(&instance_prefix(workload)),
+        };
+        Birth {
+            scheduler: scheduler.to_owned(),
+            owner_hash: stable_hash(name.owner.name().as_str()),
+            instance: instance.map(str::to_owned),
+            name: name.name.clone(),
+            generation,
+            is_incoming,
+        }
+    }
+
+    /// Names the volume for which a copy was created, if this state has its owner.
+    pub(crate) fn volume_of_birth(&self, birth: &Birth) -> Option<VolumeName> {
+        let workloads = self
+            .workloads
+            .keys()
+            .flat_map(|name| [Some(name.clone()), name.group()]);
+        let owners = self
+            .volumes
+            .keys()
+            .map(|volume| volume.owner.name().clone());
+        (workloads.flatten().chain(owners)).find_map(|owner| VolumeName::of_birth(birth, &owner))
+    }
+
     /// Iterates over the volumes of a group or an instance.
     pub fn owned_by(&self, owner: Owner) -> impl Iterator<Item = &Arc<Volume>> {
         self.volumes_from(owner.clone())

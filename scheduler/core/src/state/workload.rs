@@ -158,6 +158,12 @@ pub enum Obstacle {
     UnknownTask(TaskId),
     /// This volume was created after that export, and may have the service's data.
     UnknownVolume(VolumeId),
+    /// A new leader asks the agents which runs they have had.
+    AskingAgents,
+    /// The run with this number may have started before a restore. The agent on this host could tell, if any can.
+    RunInDoubt(u64, Option<String>),
+    /// This version was deployed after the export, and has run another program on the service's volumes.
+    NewerData(Version),
 }
 
 /// An immutable version of a workload.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use extensions::descriptions::{Describe, Described, Description};
 use extensions::images::{Release, Released};
+use extensions::launches::{Memory, Recall};
 use messages::v1::master::response::get_agents;
 use messages::v1::offer::Operation;
 use messages::v1::{
@@ -23,7 +24,7 @@ use scheduler_core::records::{self, Records};
 use scheduler_core::request::{Answer, Change, Expect, Request};
 use scheduler_core::spec::{Command, Count, Job, Kind, Service, Spec, Task};
 use scheduler_core::state::{DeploymentId, Outcome, Workload};
-use scheduler_core::{Config, Effect, Input, Name, Scheduler, Timestamp};
+use scheduler_core::{Config, Effect, Input, MissingAgents, Name, Scheduler, Timestamp};
 
 use crate::registry::Registry;
 use crate::routers::{self, Router};
@@ -80,6 +81,19 @@ pub(crate) struct Cluster {
     pub(crate) routers: BTreeMap<SocketAddr, Router>,
     /// The descriptions of the copies. Without them, agents have no addresses, and the master lists no tasks.
     pub(crate) descriptions: Option<BTreeMap<String, Description>>,
+    /// Whether agents have no actor for descriptions, like those of release 1.13.
+    pub(crate) refuses_descriptions: bool,
+    /// An agent of this release whose descriptions don't arrive.
+    pub(crate) slow_describer: Option<String>,
+    /// The copies whose folders are gone.
+    pub(crate) lost_folders: BTreeSet<String>,
+    /// The agents that an operator has declared gone, each with the time of that.
+    pub(crate) gone: BTreeMap<model::AgentId, Timestamp>,
+    /// The launches that each agent remembers. Only an agent with an address can be asked.
+    pub(crate) memories: BTreeMap<String, Memory>,
+    /// Whether the scheduler also reaches the agents that the master doesn't.
+    pub(crate) reaches_all_agents: bool,
+    pub(crate) loses_recalls: bool,
     /// Without one, agents announce no release.
     pub(crate) registry: Option<Registry>,
     /// The agents whose offers were declined since the latest revive.
@@ -200,6 +214,13 @@ impl Cluster {
             claims: Claims::default(),
             routers: BTreeMap::new(),
             descriptions: None,
+            refuses_descriptions: false,
+            slow_describer: None,
+            lost_folders: BTreeSet::new(),
+            gone: BTreeMap::new(),
+            memories: BTreeMap::new(),
+            reaches_all_agents: false,
+            loses_recalls: false,
             registry: None,
             filtered: BTreeSet::new(),
             uptime: Duration::ZERO,
@@ -212,6 +233,14 @@ impl Cluster {
         cluster.step();
         // The first list of agents must not arrive after a test has given them zones or addresses.
         cluster.step();
+        cluster
+    }
+
+    /// Returns a cluster whose agents describe their copies and tell their launches.
+    pub(crate) fn with_addresses(agents: usize) -> Self {
+        let mut cluster = Self::new(0);
+        cluster.descriptions = Some(BTreeMap::new());
+        (0..agents).for_each(|_| cluster.add_agent());
         cluster
     }
 
@@ -353,6 +382,11 @@ impl Cluster {
                     own_exit::mark(&mut it.labels);
                 }
             });
+            if let Some(Input::Update(status)) = self.inputs.back()
+                && let Some(memory) = self.memories.get_mut(&task.agent_id.value)
+            {
+                memory.record_end(&"F".into(), status);
+            }
         }
     }
 
@@ -540,6 +574,8 @@ impl Cluster {
                 self.inputs.extend(router.answer(agent, update));
             }
             Effect::Describe(agent, request) => self.describe(agent, request),
+            Effect::Recall(..) if self.loses_recalls => {}
+            Effect::Recall(agent, request) => self.recall(agent, &request),
             Effect::ResolveImage(agent, request) => {
                 let answer = self.registry.as_mut().unwrap().answer(agent, request);
                 self.inputs
@@ -597,13 +633,15 @@ impl Cluster {
                     .is_none_or(|it| self.is_present(it.as_str())) => {}
             Effect::Suppress => self.wants_offers = false,
             Effect::Kill(task) => self.end(task.task_id.as_str(), TaskState::TaskKilled),
-            Effect::ListUnreachableAgents => {
+            Effect::ListMissingAgents => {
                 let hosts = self
                     .unreachable
                     .iter()
                     .map(|id| (id.as_str().into(), id.clone()));
-                self.inputs
-                    .push_back(Input::UnreachableAgents(hosts.collect()));
+                self.feed(Input::MissingAgents(MissingAgents {
+                    unreachable: hosts.collect(),
+                    gone: self.gone.clone(),
+                }));
             }
             Effect::ListAgents => {
                 let agent = |id: &String| get_agents::Agent {
@@ -618,6 +656,9 @@ impl Cluster {
                     version: match &self.registry {
                         Some(registry) if registry.old.contains(id) => "1.13.0".to_owned(),
                         Some(_) => model::release::RELEASE.to_owned(),
+                        None if self.slow_describer.as_ref() == Some(id) => {
+                            model::release::RELEASE.to_owned()
+                        }
                         None => String::new(),
                     },
                     active: !self.away.contains(id),
@@ -654,13 +695,29 @@ impl Cluster {
         }
     }
 
+    /// Returns the agent that answers at an address.
+    fn agent_at(&self, address: SocketAddr) -> Option<&String> {
+        let is_reached = |agent: &&String| self.is_present(agent) || self.reaches_all_agents;
+        let mut agents = self.free.keys().filter(is_reached);
+        agents.find(|agent| routers::address(host(agent)) == address)
+    }
+
+    fn recall(&mut self, address: SocketAddr, request: &Recall) {
+        if let Some(agent) = self.agent_at(address).cloned() {
+            let memory = self.memories.entry(agent).or_default();
+            let answer = memory.recall(request, |task| self.running.contains_key(task.as_str()));
+            self.feed(Input::Recalled(address, answer));
+        }
+    }
+
     fn describe(&mut self, address: SocketAddr, mut request: Describe) {
-        let mut agents = self.free.keys().filter(|it| self.is_present(it));
-        let Some(agent) = agents.find(|it| routers::address(it) == address) else {
+        let is_quick = |agent: &&String| self.slow_describer.as_ref() != Some(agent);
+        let Some(agent) = self.agent_at(address).filter(is_quick) else {
             return;
         };
         let total = self.total_of(agent);
-        let described = self.descriptions.as_mut().map(|stored| {
+        let stored = self.descriptions.as_mut();
+        let described = stored.filter(|_| !self.refuses_descriptions).map(|stored| {
             let ids = total.iter().filter_map(|it| it.persistence_id());
             let copies = ids.map(|id| {
                 let new = request.copies.remove_entry(id);
@@ -670,6 +727,7 @@ impl Cluster {
             });
             Described {
                 copies: copies.collect(),
+                lost: &request.suspects & &self.lost_folders,
             }
         });
         self.feed(Input::Described(address, described));
@@ -743,13 +801,18 @@ impl Cluster {
             let id = task.task_id.value.clone();
             assert!(self.used_ids.insert(id.clone()), "{id} is used twice");
             self.launched.push(task.clone());
-            if self.broken.contains(agent) {
+            let has_lost_folder = (resources(&task.resources).iter())
+                .filter_map(|resource| resource.persistence_id())
+                .any(|id| self.lost_folders.contains(id));
+            if self.broken.contains(agent) || has_lost_folder {
                 *self.free.get_mut(agent).unwrap() += taken_by(&task);
                 let reason = Reason::ContainerLaunchFailed;
                 self.send(&id, TaskState::TaskFailed, |it| it.set_reason(reason));
                 continue;
             }
             self.running.insert(id.clone(), task.clone());
+            let memory = self.memories.entry(agent.to_owned()).or_default();
+            memory.record_start(&"F".into(), &task, self.now.0);
             if !self.is_silent {
                 self.report(&id, TaskState::TaskRunning);
             }

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use messages::v1::TaskState;
 use scheduler_core::records::Records;
-use scheduler_core::request::{Adoption, Change, Import, ImportTarget, MoveStep, Request};
+use scheduler_core::request::{Adoption, Change, Import, ImportTarget, MoveStep, Refusal, Request};
 use scheduler_core::spec::{Spec, Volume, VolumeSource};
-use scheduler_core::state::Obstacle;
+use scheduler_core::state::{MoveStage, Obstacle};
 use scheduler_core::{MoveId, VolumeId};
 
 use crate::cluster::{Cluster, name, put, service};
@@ -16,9 +16,7 @@ use crate::volumes::{database, volume_id, volume_with};
 
 /// Returns a cluster with the database `shop/db`, on a volume of its own or of its group.
 fn with_database(is_shared: bool) -> Cluster {
-    let mut cluster = Cluster::new(0);
-    cluster.descriptions = Some(Default::default());
-    (0..3).for_each(|_| cluster.add_agent());
+    let mut cluster = Cluster::with_addresses(3);
     cluster.deploy(if is_shared {
         consumer("db", 1, &["data"])
     } else {
@@ -138,7 +136,7 @@ fn of_two_copies_without_descriptions_a_user_must_choose() {
         let export = cluster.records.clone();
         move_database(cluster);
         let (newest, launched) = (used_copy(cluster).unwrap(), cluster.launched.len());
-        cluster.descriptions = Some(Default::default());
+        cluster.refuses_descriptions = true;
         go_back(cluster, export, true);
         let obstacle = cluster.workload("shop/db").obstacle.clone();
         assert_eq!(
@@ -151,6 +149,97 @@ fn of_two_copies_without_descriptions_a_user_must_choose() {
             .unwrap();
         cluster.pass(30);
         assert_eq!(used_copy(cluster), Some(newest));
+    }
+}
+
+#[test]
+fn an_unfinished_copy_is_never_used_and_holds_up_no_service() {
+    for is_in_export in [false, true] {
+        in_all_ways(|cluster, is_marked| {
+            let (copy, mut export) = (used_copy(cluster).unwrap(), cluster.records.clone());
+            let other = if cluster.agents() == ["a0"] {
+                "a1"
+            } else {
+                "a0"
+            };
+            let step = |step| Request::MoveVolumes(copy.clone(), step);
+            cluster
+                .request(step(MoveStep::Begin(other.into())))
+                .unwrap();
+            cluster.pass(3);
+            let id = volume_with(cluster, &copy).moving.unwrap().id;
+            cluster.request(step(MoveStep::Stop(id))).unwrap();
+            cluster.pass(70);
+            let stage = volume_with(cluster, &copy).moving.unwrap().stage;
+            assert_eq!(stage, MoveStage::Interrupted);
+            if is_in_export {
+                export = cluster.records.clone();
+            }
+
+            go_back(cluster, export, is_marked);
+            assert_eq!(used_copy(cluster), Some(copy));
+            assert_eq!(cluster.workload("shop/db").obstacle, None);
+            cluster.deploy(put("wiki/db", database("wiki", 1)));
+        });
+    }
+}
+
+#[test]
+fn a_reservation_does_not_show_the_name_of_its_service() {
+    let cluster = with_database(false);
+    let resources = format!("{:?}", cluster.launched[0].resources);
+    assert!(
+        resources.contains("mesos-scheduler-copy") && !resources.contains("shop"),
+        "{resources}"
+    );
+}
+
+#[test]
+fn an_old_version_does_not_start_unasked_on_the_data_of_a_newer_one() {
+    for is_marked in [false, true] {
+        for choice in ["db", "db-2"] {
+            let cluster = &mut with_database(false);
+            let (copy, export) = (used_copy(cluster), cluster.records.clone());
+            cluster.deploy(put("shop/db", database("db-2", 1)));
+            go_back(cluster, export, is_marked);
+            let obstacle = &cluster.workload("shop/db").obstacle;
+            assert!(
+                matches!(obstacle, Some(Obstacle::NewerData(_))),
+                "{obstacle:?}"
+            );
+            assert!(cluster.running.is_empty());
+
+            cluster.deploy(match choice {
+                "db" => Change::Restart(name("shop/db")),
+                newer => put("shop/db", database(newer, 1)),
+            });
+            assert_eq!((cluster.count(choice), used_copy(cluster)), (1, copy));
+        }
+    }
+}
+
+#[test]
+fn a_volume_whose_folder_is_gone_is_imported_or_abandoned() {
+    for imports in [false, true] {
+        let cluster = &mut with_database(true);
+        let (lost, agent) = (used_copy(cluster).unwrap(), cluster.agents()[0].to_owned());
+        cluster.lost_folders.insert(lost.to_string());
+        let task = cluster.tasks_on(&agent).remove(0);
+        cluster.end(&task, TaskState::TaskFailed);
+        cluster.pass(60);
+        let obstacle = &cluster.workload("shop/db").obstacle;
+        assert!(
+            matches!(obstacle, Some(Obstacle::VolumeMissing(..))),
+            "{obstacle:?}"
+        );
+
+        if imports {
+            import(cluster, of_shop("data")).unwrap();
+        } else {
+            cluster.request(Request::Abandon(name("shop/db"))).unwrap();
+        }
+        cluster.pass(300);
+        assert!(used_copy(cluster).is_some_and(|copy| copy != lost));
     }
 }
 
@@ -284,4 +373,26 @@ fn volumes_can_be_added_to_a_service_and_stay_through_a_rollback() {
     cluster.deploy(Change::Remove(name("db")));
     cluster.pass(10);
     assert!(cluster.is_pristine());
+}
+
+// Seeds 41002353 and 42000007 of `project`.
+#[test]
+fn a_copy_is_not_adopted_before_it_has_told_that_it_is_replaced() {
+    let cluster = &mut with_database(true);
+    let export = cluster.records.clone();
+    let between = move_database(cluster);
+    let replaced = used_copy(cluster).unwrap();
+    let last = move_database(cluster);
+    cluster.slow_describer = Some(between);
+    restore_records(cluster, export);
+    cluster.restart_after(Duration::from_secs(60));
+    cluster.pass(30);
+    let adoption = Request::Adopt(name("shop/db"), Adoption::Volumes(vec![replaced]));
+    assert!(matches!(
+        cluster.request(adoption),
+        Err(Refusal::Unavailable(_))
+    ));
+    cluster.slow_describer = None;
+    cluster.pass(100);
+    assert_eq!(cluster.agents(), [last.as_str()]);
 }

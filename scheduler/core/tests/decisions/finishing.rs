@@ -11,6 +11,7 @@ use scheduler_core::state::{Availability, Outcome};
 use crate::cluster::{Cluster, name, put, service};
 use crate::gates::{launches, task_of};
 use crate::on_deploy::{outcome, reason};
+use crate::restored::restore_records;
 use crate::rollouts::with_and_without_failovers;
 
 fn on_failure(command: &str, count: u32, has_volume: bool) -> Spec {
@@ -120,4 +121,22 @@ fn a_new_leader_waits_for_the_agents_word_on_an_exit() {
 
     cluster.deploy(put("init", service("slow", 1, |_| {})));
     assert_eq!(cluster.count("slow"), 1);
+}
+
+// Seed 30000080 of `order`.
+#[test]
+fn a_restore_forgets_no_finished_instance_for_one_that_it_has_replaced() {
+    let cluster = &mut Cluster::new(2);
+    cluster.deploy(put("init", on_failure("slow", 1, false)));
+    let agent = cluster.agents()[0].to_owned();
+    cluster.cut_off(&agent);
+    cluster.pass(400);
+    let replacement = cluster.launched[1].task_id.value.clone();
+    finish(cluster, &replacement);
+    cluster.pass(10);
+    let export = cluster.records.clone();
+    restore_records(cluster, export);
+    cluster.restart_after(Duration::from_secs(1));
+    cluster.pass(400);
+    assert_eq!(cluster.launched.len(), 2);
 }

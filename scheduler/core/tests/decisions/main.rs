@@ -20,6 +20,7 @@ mod interrupted_moves;
 mod jobs;
 mod kept_places;
 mod known_failures;
+mod lost_runs;
 mod lost_volumes;
 mod min_uptime;
 mod network_lists;

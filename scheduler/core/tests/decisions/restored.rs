@@ -6,10 +6,9 @@ use messages::v1::TaskState;
 use scheduler_core::records::{self, Records};
 use scheduler_core::request::{AdoptedTask, Adoption, Answer, Change, Request};
 use scheduler_core::spec::{Job, Spec};
-use scheduler_core::state::{Obstacle, Outcome, RunResult};
+use scheduler_core::state::{Obstacle, Outcome};
 
 use crate::cluster::{Cluster, job, name, put, service};
-use crate::jobs::{each_minute, results};
 use crate::publishing::{serve, server, tcp};
 use crate::volumes::database;
 
@@ -379,76 +378,4 @@ fn a_service_goes_on_with_the_volume_of_its_adopted_task() {
     adopt_tasks(cluster, "db").unwrap();
     assert_eq!(cluster.finish(&deployment, |_| {}), Outcome::Succeeded);
     assert_eq!(cluster.running, running);
-}
-
-/// Exports a state in which a job has run once, and lets the job run three more times.
-fn with_three_later_runs(settings: Job) -> (Cluster, Records) {
-    let mut cluster = Cluster::new(1);
-    let definition = put("job", job("work", settings));
-    cluster.change(vec![definition]).unwrap();
-    cluster.pass(90);
-    let export = cluster.records.clone();
-    cluster.pass(180);
-    assert_eq!(results(&cluster, "job"), vec![RunResult::Succeeded; 4]);
-    (cluster, export)
-}
-
-#[test]
-fn a_scheduled_run_of_the_lost_state_starts_again_only_if_it_has_retries() {
-    for (retries, result, starts) in [(0, RunResult::Skipped, 4), (1, RunResult::Succeeded, 5)] {
-        let (mut cluster, export) = with_three_later_runs(Job {
-            retries,
-            ..each_minute()
-        });
-        restore_records(&mut cluster, export);
-        cluster.restart_after(Duration::from_secs(1));
-        cluster.pass(25);
-        assert_eq!(results(&cluster, "job"), [RunResult::Succeeded, result]);
-        assert_eq!(cluster.launched.len(), starts);
-
-        cluster.pass(30);
-        let next = cluster.workload("job").runs.history.back().unwrap().clone();
-        assert_eq!(next.result, RunResult::Succeeded);
-        assert!(next.number > 4, "{next:?}");
-    }
-}
-
-#[test]
-fn no_number_of_a_run_is_used_again_after_a_long_time() {
-    let (mut cluster, export) = with_three_later_runs(each_minute());
-    restore_records(&mut cluster, export);
-    cluster.restart_after(Duration::from_secs(365 * 24 * 3600));
-    cluster.pass(10);
-    assert!(cluster.workload("job").runs.total > 365 * 24 * 60);
-}
-
-#[test]
-fn a_restore_skips_no_triggered_run() {
-    let mut cluster = Cluster::new(0);
-    let definition = put("job", job("work", each_minute()));
-    cluster.change(vec![definition]).unwrap();
-    cluster.pass(10);
-    trigger(&mut cluster);
-    let export = cluster.records.clone();
-    restore_records(&mut cluster, export);
-    cluster.restart_after(Duration::from_secs(120));
-    cluster.pass(10);
-    assert_eq!(results(&cluster, "job"), [RunResult::Skipped]);
-    assert_eq!(cluster.workload("job").runs.active[0].number, 1);
-}
-
-#[test]
-fn a_run_that_resumes_does_not_get_the_number_of_a_lost_one() {
-    let mut cluster = Cluster::new(1);
-    let settings = Job {
-        resume: true,
-        ..Job::default()
-    };
-    let definition = put("job", job("work", settings));
-    cluster.change(vec![definition]).unwrap();
-    let export = cluster.records.clone();
-    let lost = trigger(&mut cluster);
-    cluster.pass(10);
-    restore(&mut cluster, export);
-    assert!(trigger(&mut cluster) > lost);
 }

@@ -150,7 +150,7 @@ fn a_singleton_waits_for_the_reports_to_a_new_leader() {
 // Seed 22618.
 #[test]
 fn an_older_state_does_not_repeat_an_attempt_that_it_had_only_launched() {
-    let mut cluster = Cluster::new(1);
+    let mut cluster = Cluster::with_addresses(1);
     let once = Job {
         retries: 0,
         ..Job::default()

@@ -68,7 +68,7 @@ pub enum RunOutcome {
     Killed,
     /// It has never started.
     Skipped,
-    /// An outcome of a later release.
+    /// It may have run before a restore, and no agent can tell. Also stands for an outcome of a later release.
     #[serde(other)]
     Unknown,
 }
@@ -80,6 +80,7 @@ impl From<&RunResult> for RunOutcome {
             RunResult::Failed(_) => Self::Failed,
             RunResult::Killed => Self::Killed,
             RunResult::Skipped => Self::Skipped,
+            RunResult::Unknown => Self::Unknown,
         }
     }
 }
@@ -102,6 +103,10 @@ pub enum Remedy {
     Abandon,
     /// Spread its instances evenly.
     Rebalance,
+    /// Start or drop a run that is held after a restore.
+    DecideRun,
+    /// Deploy the version that has written its data, or start the restored one all the same.
+    Deploy,
     /// A step of a later release.
     #[serde(other)]
     Other,

@@ -187,6 +187,7 @@ fn obstacle(workload: &Workload, obstacle: &Obstacle) -> String {
         Obstacle::Promotion
         | Obstacle::Image(_)
         | Obstacle::Unconfirmed
+        | Obstacle::AskingAgents
         | Obstacle::AgentAway(_)
         | Obstacle::NetworkBehind(_) => {
             format!("It is {}.", obstacle_summary(obstacle))

@@ -57,6 +57,7 @@ pub(super) fn result_word(result: &RunResult) -> &'static str {
         RunResult::Failed(_) => "failed",
         RunResult::Killed => "was killed",
         RunResult::Skipped => "was skipped",
+        RunResult::Unknown => "has an unknown result",
     }
 }
 
@@ -75,6 +76,9 @@ pub(super) fn run(run: &FinishedRun) -> RunStatus {
         has_succeeded: run.result == RunResult::Succeeded,
         result: match &run.result {
             RunResult::Failed(reason) => format!("failed: {reason}"),
+            RunResult::Unknown => {
+                "has an unknown result: it may have run before the restore".to_owned()
+            }
             result => result_word(result).to_owned(),
         },
     }

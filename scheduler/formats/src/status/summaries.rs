@@ -5,7 +5,9 @@ use std::time::Duration;
 use model::TaskId;
 use model::claims::{ClaimState, ClaimStatus};
 use scheduler_core::spec::Job;
-use scheduler_core::state::{Instance, Obstacle, Phase, Shortage, Stage, State, Waiting, Workload};
+use scheduler_core::state::{
+    Instance, JobTrouble, Obstacle, Phase, Shortage, Stage, State, Waiting, Workload,
+};
 use scheduler_core::teams;
 use scheduler_core::{Timestamp, shell_word};
 use task_names::shown_in;
@@ -166,7 +168,7 @@ pub(super) fn is_starved(workload: &Workload, now: Timestamp) -> bool {
     workload.rebalance.is_none() && since.is_some_and(|it| now.since(it) >= STUCK_DELAY)
 }
 
-/// Returns the parts of a job's summary, and whether its last run has failed.
+/// Returns the parts of a job's summary, and whether it needs attention.
 pub(super) fn job_summary(workload: &Workload, job: &Job, now: Timestamp) -> (Summary, bool) {
     let (runs, mut parts) = (&workload.runs, Summary::default());
     if let Some(away) = workload.tasks().find(|it| it.phase == Phase::Unreachable) {
@@ -180,7 +182,9 @@ pub(super) fn job_summary(workload: &Workload, job: &Job, now: Timestamp) -> (Su
         parts.push("running".to_owned());
     } else if let Some(run) = runs.active.first() {
         let next_try = format!(", next try in {}", rough(run.not_before.since(now)));
-        if run.not_before <= now {
+        if matches!(workload.obstacle, Some(Obstacle::RunInDoubt(..))) {
+            parts.push("held".to_owned());
+        } else if run.not_before <= now {
             parts.push("due".to_owned());
         } else if run.interruptions > 0 {
             parts.push_timed("interrupted", &next_try);
@@ -206,7 +210,9 @@ pub(super) fn job_summary(workload: &Workload, job: &Job, now: Timestamp) -> (Su
     if has_failed {
         parts.push("its deployment has failed".to_owned());
     }
-    (parts, runs.errors_since_success > 0 || has_failed)
+    let trouble = workload.job_trouble(now);
+    parts.extend((trouble == Some(JobTrouble::Overdue)).then(|| "overdue".to_owned()));
+    (parts, trouble.is_some() || has_failed)
 }
 
 pub(super) fn obstacle_summary(obstacle: &Obstacle) -> String {
@@ -238,6 +244,13 @@ pub(super) fn obstacle_summary(obstacle: &Obstacle) -> String {
         Obstacle::RetryDelay => "an outage of the scheduler has paused its retry delay".to_owned(),
         Obstacle::MostFailing => "most instances fail, so one is replaced at a time".to_owned(),
         Obstacle::UnknownTask(_) => "has tasks that the restored state doesn't know".to_owned(),
+        Obstacle::AskingAgents => "waiting for the agents to tell what has run".to_owned(),
+        Obstacle::RunInDoubt(number, _) => {
+            format!("run {number} may have started before the restore")
+        }
+        Obstacle::NewerData(_) => {
+            "a version that the restore has undone has written to its volumes".to_owned()
+        }
         Obstacle::UnknownVolume(_) => {
             "may have a volume that the restored state doesn't know".to_owned()
         }
@@ -273,6 +286,8 @@ pub(super) fn advice(
     let remedy = match obstacle {
         Obstacle::Promotion => Remedy::Promote,
         Obstacle::UnknownTask(_) | Obstacle::UnknownVolume(_) => Remedy::Adopt,
+        Obstacle::RunInDoubt(..) => Remedy::DecideRun,
+        Obstacle::NewerData(_) => Remedy::Deploy,
         Obstacle::VolumesApart(..) => Remedy::MoveVolumes,
         Obstacle::CopyUnchecked(_) => Remedy::OpenPort,
         Obstacle::AgentDeactivated(_) => Remedy::Reactivate,
@@ -282,6 +297,27 @@ pub(super) fn advice(
         _ => return None,
     };
     Some((remedy, word_advice(workload, state, obstacle)?))
+}
+
+/// Names the further agents that a restored state waits for, since `abandon` ends the wait for all of them.
+fn other_absent_hosts(state: &State, host: &str) -> String {
+    let mut absent: Vec<_> = state
+        .restored
+        .iter()
+        .flat_map(|restored| restored.absent_hosts())
+        .map(String::as_str)
+        .collect();
+    let count = absent.len();
+    absent.retain(|other| *other != host);
+    match absent.as_slice() {
+        _ if absent.len() == count => String::new(),
+        [] => String::new(),
+        [other] => format!(", and the same holds for that on {other}"),
+        _ => format!(
+            ", and the same holds for the {} others in `mesos state unknown`",
+            absent.len()
+        ),
+    }
 }
 
 fn word_advice(workload: &Workload, state: &State, obstacle: &Obstacle) -> Option<String> {
@@ -310,6 +346,21 @@ fn word_advice(workload: &Workload, state: &State, obstacle: &Obstacle) -> Optio
                 task_name(task)
             ));
         }
+        Obstacle::RunInDoubt(_, host) => {
+            let witness = match host {
+                Some(host) => format!("The agent on {host} has not told whether it ran there."),
+                None => "The backup is from a release whose runs no agent remembers.".to_owned(),
+            };
+            return Some(format!(
+                "{witness} `mesos trigger {name}` starts it all the same, and `mesos kill {name}` drops it."
+            ));
+        }
+        Obstacle::NewerData(version) => {
+            return Some(format!(
+                "Deploy the definition of {version} again, or a later one. If the restored version can read that data, \
+                 `mesos restart {name}` starts it."
+            ));
+        }
         Obstacle::VolumesApart(one, other) => {
             return Some(format!(
                 "`mesos volumes` lists them, and `mesos volumes move VOLUME {one}` brings one from {other} to the others."
@@ -323,7 +374,7 @@ fn word_advice(workload: &Workload, state: &State, obstacle: &Obstacle) -> Optio
         Obstacle::UnknownVolume(id) => {
             return Some(format!(
                 "`mesos state adopt {name} --volume={id}` uses it, and stops the tasks on the volume's other copy, if any. \
-                 `mesos abandon {name}` goes on without it. First look at `mesos volumes`: after a move, it may be an old or unfinished copy."
+                 `mesos abandon {name}` goes on without it. First look at `mesos volumes`, which shows its size and last use."
             ));
         }
         _ => {}
@@ -331,7 +382,8 @@ fn word_advice(workload: &Workload, state: &State, obstacle: &Obstacle) -> Optio
     let is_endless = has_volumes || spec.service()?.unreachable.is_none();
     let condition = match obstacle {
         Obstacle::AgentAway(host) if is_endless => {
-            format!("If the agent on {host} will not return and runs nothing")
+            let others = other_absent_hosts(state, host);
+            format!("If the agent on {host} will not return and runs nothing{others}")
         }
         Obstacle::AgentDeactivated(host) => {
             return Some(format!(

@@ -7,6 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use daemon_log::{Contents, LogError, Stamp, Subject};
 use redb::{ReadTransaction, WriteTransaction};
+use scheduler_batch::host::unfinished_batches;
 use scheduler_core::proxy;
 use scheduler_core::records::{self, Records, SECRET_PREFIX};
 use scheduler_core::state::State;
@@ -39,10 +40,24 @@ impl Export {
             let reason = "the export is damaged: its records don't match their checksum";
             return Err(LogError::Refused(reason.to_owned()).into());
         }
+        Ok(records::load(&self.stored_records())?)
+    }
+
+    fn stored_records(&self) -> Records {
         let record = |(key, text): (&String, &String)| (key.clone(), text.clone().into_bytes());
-        Ok(records::load(&Records::from_iter(
-            self.records.iter().map(record),
-        ))?)
+        self.records.iter().map(record).collect()
+    }
+
+    /// Returns a sentence that names the batches which go on after a restore, if there are any.
+    pub fn revived_batches(&self) -> Option<String> {
+        let names = unfinished_batches(&self.stored_records());
+        let names: Vec<_> = names.iter().map(ToString::to_string).collect();
+        (!names.is_empty()).then(|| {
+            format!(
+                "These batches go on, also if they were cancelled or removed later: {}. `mesos kill NAME` cancels one.",
+                names.join(", ")
+            )
+        })
     }
 
     /// Checks that a scheduler with these keys could take this state over.
@@ -126,6 +141,22 @@ impl Export {
         let (key, value) = records::restore_mark();
         let text = to_text(&key, &value)?;
         self.records.insert(key, text);
+        self.reseal(keys)?;
+        Ok((self, state))
+    }
+
+    /// Does the same for the last state of a scheduler that has stopped. No later one exists, so nothing is in doubt.
+    ///
+    /// # Errors
+    ///
+    /// If the export is damaged or newer, or the keys don't fit.
+    pub fn for_move(mut self, keys: &Keys) -> Result<(Self, State), StoreError> {
+        let state = self.state()?;
+        self.reseal(keys)?;
+        Ok((self, state))
+    }
+
+    fn reseal(&mut self, keys: &Keys) -> Result<(), StoreError> {
         let all = self.records.iter_mut();
         for (key, text) in all.filter(|it| keys.encrypts() && records::is_secret(it.0)) {
             if let Some(sealed) = keys.reseal(key, &to_bytes(key, text)?)? {
@@ -133,7 +164,7 @@ impl Export {
             }
         }
         self.checksum = checksum(&self.records);
-        Ok((self, state))
+        Ok(())
     }
 }
 

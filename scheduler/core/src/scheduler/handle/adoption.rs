@@ -9,7 +9,7 @@ use model::AgentId;
 use super::{probes, used_ports, volume_requests};
 use crate::placement::disk_of;
 use crate::request::{AdoptedTask, Adoption, Refusal};
-use crate::scheduler::parts::{Agents, Ports, Presence, Store};
+use crate::scheduler::parts::{Agents, Descriptions, Ports, Presence, Store};
 use crate::scheduler::{TaskRef, Turn};
 use crate::spec::{Count, HostPort, PodContainer, Task};
 use crate::state::{
@@ -17,6 +17,25 @@ use crate::state::{
     VolumeName, Workload, instance_of, instance_prefix,
 };
 use crate::{InstanceId, Name, Timestamp, VolumeId, shell_word};
+
+/// Refuses to adopt a copy that may yet say that a later one has replaced it.
+pub(crate) fn check_described(
+    descriptions: &Descriptions,
+    agents: &Agents,
+    adoption: &Adoption,
+) -> Result<(), Refusal> {
+    if let Adoption::Volumes(ids) = adoption
+        && let Some(agent) = ids
+            .iter()
+            .find_map(|id| descriptions.awaited_for(id, agents))
+    {
+        return Err(Refusal::Unavailable(format!(
+            "the agent on {} has not told whether this is the latest copy. Try again once the scheduler reaches it",
+            agent.host
+        )));
+    }
+    Ok(())
+}
 
 /// Gives a service all of these tasks or volumes, or none.
 pub(crate) fn adopt(
@@ -35,6 +54,15 @@ pub(crate) fn adopt(
         now: turn.now,
     };
     if adopter.is_done(&adoption) {
+        return Ok(());
+    }
+    if let Adoption::Volumes(ids) = &adoption
+        && let Some(holders) = adopter.holders_of(ids)
+    {
+        // Its instance is a spare, if another copy was adopted before.
+        if let Some(workload) = store.edit(name) {
+            make_room(workload, &holders);
+        }
         return Ok(());
     }
     let mut copies = BTreeMap::new();
@@ -151,18 +179,22 @@ struct Adopter<'a> {
 }
 
 impl Adopter<'_> {
-    /// Returns whether nothing is left to adopt, as when the scheduler was faster than the user.
+    /// Returns whether no task is left to adopt, as when the scheduler was faster than the user.
     fn is_done(&self, adoption: &Adoption) -> bool {
-        let name = &self.workload.name;
-        let is_own = |id: &VolumeId| {
-            self.store.copy(id.as_str()).is_some_and(|(volume, copy)| {
-                copy.is_current() && copy.successor().is_none() && volume.name.owner.name() == name
-            })
+        matches!(adoption, Adoption::Tasks(_))
+            && self.restored.tasks_of(&self.workload.name).next().is_none()
+    }
+
+    /// Returns the workload's instances that have these copies as their current ones, if all are such.
+    fn holders_of(&self, ids: &[VolumeId]) -> Option<BTreeSet<InstanceId>> {
+        let holder = |id: &VolumeId| {
+            let (volume, copy) = self.store.copy(id.as_str())?;
+            let (workload, instance) = self.store.instance_of(&volume.name.owner)?;
+            let is_usable = copy.is_current() && copy.successor().is_none();
+            (is_usable && workload.name == self.workload.name).then(|| instance.id.clone())
         };
-        match adoption {
-            Adoption::Tasks(_) => self.restored.tasks_of(name).next().is_none(),
-            Adoption::Volumes(ids) => !ids.is_empty() && ids.iter().all(is_own),
-        }
+        ids.first()?;
+        ids.iter().map(holder).collect()
     }
 
     /// Names the volume of a known copy, unless the volume has a later one.
@@ -177,7 +209,12 @@ impl Adopter<'_> {
         if let Some(volume) = self.usable(id) {
             return matches!(volume.owner, Owner::Group(_)).then(|| (id.clone(), volume));
         }
-        self.agents.get(&self.restored.volumes.get(id)?.agent)?;
+        let unknown = self
+            .restored
+            .volumes
+            .get(id)
+            .filter(|copy| !copy.is_unfinished)?;
+        self.agents.get(&unknown.agent)?;
         let versions = self.workload.revisions.values();
         let mounts = versions.flat_map(|it| it.spec.task.group_volumes());
         let mut names =
@@ -389,6 +426,11 @@ impl Adopter<'_> {
         for id in ids {
             let volume = self.restored.volumes.get(id);
             let volume = volume.ok_or_else(|| format!("volume {id} is not listed as unknown"))?;
+            if volume.is_unfinished {
+                return Err(format!(
+                    "volume {id} is the copy of a move or an import that has not finished"
+                ));
+            }
             volumes.insert(volume.path.clone(), id.clone());
             agents.insert(&volume.agent);
         }

@@ -3,17 +3,21 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use extensions::descriptions::{Described, Description};
+use extensions::descriptions::{Birth, Described, Description};
 use model::resources::Resource;
 
-use super::{restore, volume_requests};
+use super::{restore, volume_moves, volume_requests};
 use crate::VolumeId;
 use crate::placement::{Room, disk_of, reserved_for};
 use crate::scheduler::parts::descriptions::address_of;
-use crate::scheduler::parts::{Agents, Descriptions, KnownAgent, Presence, Session, Store};
+use crate::scheduler::parts::{
+    Agents, Descriptions, KnownAgent, Presence, Session, Store, Testimony, Volumes,
+};
 use crate::scheduler::{Timer, Turn};
 use crate::spec::PLACEHOLDER_PATH;
-use crate::state::{CopyState, Owner, UnknownVolume, VolumeCopy, VolumeName};
+use crate::state::{
+    CopyState, MoveStage, Owner, UnknownVolume, VolumeCopy, VolumeMove, VolumeName,
+};
 
 /// Interval at which the master's list of agents is searched for unknown copies. Each agent adds ten milliseconds.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(60);
@@ -22,6 +26,7 @@ pub(crate) struct DescriptionHandler<'a> {
     pub(crate) store: &'a mut Store,
     pub(crate) descriptions: &'a mut Descriptions,
     pub(crate) session: &'a mut Session,
+    pub(crate) volumes: &'a mut Volumes,
     pub(crate) agents: &'a Agents,
 }
 
@@ -85,6 +90,14 @@ impl DescriptionHandler<'_> {
                 turn,
             );
         }
+        // The move has finished after all, so its copy must not be destroyed with it.
+        if let Some(moving) = self.store.volumes.get(volume).cloned()
+            && moving.incoming().is_some()
+            && (successor.is_some() || copy.state == CopyState::Incoming)
+        {
+            volume_moves::forget(self.store, &moving);
+            self.descriptions.want_list();
+        }
         if copy.state == CopyState::Incoming {
             return self.descriptions.want_list();
         }
@@ -110,45 +123,150 @@ impl DescriptionHandler<'_> {
 
     /// Gives volumes the unknown copies that say they are theirs.
     pub(crate) fn take_own_copies(&mut self, turn: &mut Turn<'_, '_>) {
-        for (id, agent, description) in self.descriptions.own_strangers() {
-            let (Some(name), Some(known)) = (VolumeName::of(&description), self.agents.get(&agent))
-            else {
+        let agents = self.agents;
+        for (id, agent, testimony) in self.descriptions.answered_strangers() {
+            let Some(known) = agents.get(&agent) else {
                 continue;
             };
             if self.store.knows_copy(id.as_str()) {
                 self.descriptions.forget_stranger(&id);
                 continue;
             }
+            let listed = (self.store.restored.as_ref())
+                .and_then(|restored| restored.volumes.get(&id))
+                .cloned();
+            let (description, is_complete) = match (&testimony, &listed) {
+                (Testimony::Described(description), _) => (description.clone(), true),
+                (_, Some(listed)) => match self.birth_of(&id, known, listed) {
+                    Some((description, is_incoming)) => (description, !is_incoming),
+                    None => continue,
+                },
+                (_, None) => continue,
+            };
+            let Some(name) =
+                VolumeName::of(&description).filter(|_| self.descriptions.is_own(&description))
+            else {
+                continue;
+            };
             // Only the list has the disk of a copy that an offer has shown.
             let Some(resource) = known.volume(&id) else {
                 self.descriptions.want_list();
                 continue;
             };
-            if !(self.store.restored.as_ref()).is_some_and(|it| it.volumes.contains_key(&id)) {
+            if listed.is_none() {
                 restore::notice(self.store, self.session, format!("volume {id}"), turn);
             }
-            let entry = if self.take_copy(&name, &id, known, &description, turn) {
+            let is_complete = is_complete || self.is_awaited(&name, &description, known);
+            // An agent without descriptions can't tell, so a person must choose.
+            let is_unfinished = !is_complete && matches!(testimony, Testimony::Undescribed);
+            let is_taken = if is_complete {
+                self.take_copy(&name, &id, known, &description, turn)
+            } else {
+                is_unfinished
+                    && self.take_unfinished(&name, &id, known, description.generation, turn)
+            };
+            let entry = if is_taken {
                 self.descriptions.forget_stranger(&id);
                 None
             } else {
                 let entry = UnknownVolume::of(resource, &agent, &known.agent.host);
-                entry.map(|(_, it)| UnknownVolume {
+                entry.map(|(_, entry)| UnknownVolume {
                     volume: Some(name),
-                    ..it
+                    is_unfinished,
+                    ..entry
                 })
             };
-            if self
-                .store
-                .restored
-                .as_ref()
-                .and_then(|it| it.volumes.get(&id))
-                != entry.as_ref()
+            if listed != entry
                 && let Some(restored) = self.store.restored_mut()
             {
                 restored.volumes.remove(&id);
-                restored.volumes.extend(entry.map(|it| (id, it)));
+                restored.volumes.extend(entry.map(|entry| (id, entry)));
             }
         }
+    }
+
+    /// Describes a listed copy by its birth, and returns whether it was to be filled. The restored state knows that of its
+    /// own incoming copies.
+    fn birth_of(
+        &self,
+        id: &VolumeId,
+        known: &KnownAgent,
+        listed: &UnknownVolume,
+    ) -> Option<(Description, bool)> {
+        let incoming = listed.volume.as_ref().filter(|_| listed.is_unfinished);
+        let of_state = || {
+            Some(
+                self.store
+                    .birth(incoming?, self.descriptions.scheduler(), true),
+            )
+        };
+        let birth = known.volume(id).and_then(Birth::of).or_else(of_state)?;
+        let volume = self.store.volume_of_birth(&birth)?;
+        Some((
+            volume.describe(birth.generation, &birth.scheduler),
+            birth.is_incoming,
+        ))
+    }
+
+    /// Returns whether a volume's former copy says that this one has replaced it.
+    fn is_awaited(&self, name: &VolumeName, description: &Description, known: &KnownAgent) -> bool {
+        let awaited = self
+            .store
+            .volumes
+            .get(name)
+            .and_then(|volume| volume.current()?.successor());
+        awaited.is_some_and(|later| {
+            later.generation == description.generation && later.host == known.agent.host
+        })
+    }
+
+    /// Makes an unfinished copy that of an interrupted move, which a user can begin again or cancel. Returns `false` if
+    /// its volume has nothing to move, or has another move.
+    fn take_unfinished(
+        &mut self,
+        name: &VolumeName,
+        id: &VolumeId,
+        known: &KnownAgent,
+        generation: u32,
+        turn: &Turn<'_, '_>,
+    ) -> bool {
+        let volume = self
+            .store
+            .volumes
+            .get(name)
+            .filter(|volume| volume.moving.is_none());
+        let source = volume.and_then(|volume| volume.current());
+        if !source
+            .is_some_and(|source| source.successor().is_none() && source.generation < generation)
+        {
+            return false;
+        }
+        let disk = known
+            .volume(id)
+            .and_then(|resource| disk_of(&resource.to_proto()));
+        self.store.edit_volume(name, |volume| {
+            volume.moving = Some(VolumeMove {
+                // The volumes of one instance or group are cancelled together.
+                id: format!("{}@{}", name.owner.name(), known.agent.id).into(),
+                to: known.agent.id.clone(),
+                since: turn.now,
+                stage: MoveStage::Interrupted,
+                is_import: false,
+                megabytes: None,
+            });
+            volume.copies.push(VolumeCopy {
+                generation,
+                ..VolumeCopy::new(
+                    id.clone(),
+                    &known.agent,
+                    disk,
+                    CopyState::Incoming,
+                    turn.now,
+                )
+            });
+        });
+        self.volumes.seek(id.clone());
+        true
     }
 
     /// Adds an unknown copy to its volume. Returns `false` if its workload is missing, or a user has to choose.

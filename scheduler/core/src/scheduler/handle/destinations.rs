@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use extensions::descriptions::Birth;
 use model::{AgentId, Role};
 
 use crate::Timestamp;
@@ -136,6 +137,7 @@ impl Cargo {
     /// Creates the incoming copies, and reserves the instance's resources with them.
     pub(super) fn create_copies(
         &self,
+        birth: impl Fn(&VolumeName) -> Birth,
         room: &mut Room,
         turn: &mut Turn<'_, '_>,
     ) -> Result<Vec<(VolumeName, VolumeCopy)>, Shortage> {
@@ -147,7 +149,8 @@ impl Cargo {
                 .own_volumes()
                 .filter(|_| self.needs.disks.is_empty());
             let size = sized.next().map(|(_, megabytes)| megabytes);
-            let (id, disk) = room.create_shared(&self.name, size, turn.env)?;
+            let (id, disk) =
+                room.create_shared((&self.name, &birth(&self.name)), size, turn.env)?;
             return Ok(vec![(self.name.clone(), incoming(id, disk))]);
         };
         // Copies that no volume would get could never be destroyed.
@@ -156,7 +159,11 @@ impl Cargo {
         }
         let mut spec = workload.spec().clone();
         spec.task.clone_from(&self.needs);
-        let mut taken = room.take(&spec, &BTreeMap::new(), turn.env)?;
+        let births = self
+            .volumes
+            .iter()
+            .map(|volume| (volume.name.path(), birth(&volume.name)));
+        let mut taken = room.take(&spec, &BTreeMap::new(), &births.collect(), turn.env)?;
         let copies = self.volumes.iter().filter_map(|volume| {
             let id = taken.volumes.remove(&volume.name.name)?;
             let disk = taken.disks.remove(&id);

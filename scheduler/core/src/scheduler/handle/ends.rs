@@ -136,6 +136,10 @@ impl<'a> TaskEnd<'a> {
             turn.now,
         );
         turn.publish_task(name, idle, self.update.state, self.update.message.clone());
+        if instance.started.is_none() && self.cause == EndCause::Failed {
+            store.suspect_folders(instance);
+        }
+        let doubt = store.doubt().filter(|_| instance.run.is_some()).cloned();
         let Some(workload) = store.edit(name) else {
             return;
         };
@@ -153,12 +157,15 @@ impl<'a> TaskEnd<'a> {
         let Some(job) = self.workload.spec().job() else {
             return self.count_for_service(workload, turn.now);
         };
-        if let Some(run) = self.count_for_job(&mut workload.runs, job, turn.now) {
-            runs::announce_end(store, name, run, turn);
-        } else if self.cause != EndCause::NotLaunched
-            && let Some(run) = workload.runs.attempted_by(instance)
-        {
+        let run = workload.runs.attempted_by(instance);
+        let was_doubtful = run.as_ref().is_some_and(|run| run.doubt.is_some());
+        // The master's word proves nothing about a run that a lost state may have gone on with.
+        let is_conclusive = self.update.is_from_agent
+            || matches!(self.cause, EndCause::Finished | EndCause::Stopped);
+        if let Some(run) = run.filter(|run| !is_conclusive && run.is_held(doubt.as_ref())) {
             run.previous = Some((instance.task_id.clone(), instance.agent.id.clone()));
+        } else if let Some(run) = self.count_for_job(&mut workload.runs, job, turn.now) {
+            runs::announce_end(store, name, run, was_doubtful, turn);
         }
     }
 
@@ -212,7 +219,26 @@ impl<'a> TaskEnd<'a> {
     }
 
     /// Records the end of an attempt. Returns its run if that has ended too.
-    fn count_for_job(&self, runs: &mut Runs, job: &Job, now: Timestamp) -> Option<FinishedRun> {
+    pub(super) fn count_for_job(
+        &self,
+        runs: &mut Runs,
+        job: &Job,
+        now: Timestamp,
+    ) -> Option<FinishedRun> {
+        let finished = self.judge_attempt(runs, job, now);
+        if let Some(run) = runs
+            .attempted_by(self.instance)
+            .filter(|_| self.cause != EndCause::NotLaunched)
+        {
+            run.previous = Some((
+                self.instance.task_id.clone(),
+                self.instance.agent.id.clone(),
+            ));
+        }
+        finished
+    }
+
+    fn judge_attempt(&self, runs: &mut Runs, job: &Job, now: Timestamp) -> Option<FinishedRun> {
         let (attempt, number) = (self.instance, self.instance.run?);
         let reason = match self.update.message.as_str() {
             "" => self.update.state.name(),

@@ -1,9 +1,9 @@
 //! Takes a task's resources from an offer, records the task, and adds its launch to the offer's operations.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use extensions::images::FilesId;
+use extensions::launches::{Attempt, Note, Writer};
 use messages::v1::TaskState;
 
 use super::volume_mounts;
@@ -13,13 +13,13 @@ use crate::placement::{
 use crate::plan::Launch;
 use crate::proxy::{PublishedPort, Reports};
 use crate::scheduler::Turn;
-use crate::scheduler::parts::{Agents, Descriptions, Ports, Routers, Settings, Store};
+use crate::scheduler::parts::{Agents, Descriptions, Memories, Ports, Routers, Settings, Store};
 use crate::spec::{PodContainer, Spec, variable_prefix};
 use crate::state::{
-    Agent, ContainerFiles, ContainerTask, Health, Instance, Revision, Run, Shortage, VolumeName,
-    Workload, authority, instance_prefix,
+    Agent, ContainerFiles, ContainerTask, Doubt, Health, Instance, Revision, Run, Shortage,
+    VolumeName, Workload, authority, instance_prefix,
 };
-use crate::{Name, Timestamp, proxy};
+use crate::{Name, Timestamp, earlier_releases, proxy};
 
 pub(crate) struct Launcher<'a> {
     pub(super) store: &'a mut Store,
@@ -27,6 +27,7 @@ pub(crate) struct Launcher<'a> {
     proxies: &'a Reports,
     routers: &'a Routers,
     descriptions: &'a Descriptions,
+    memories: &'a Memories,
     agents: &'a Agents,
 }
 
@@ -42,7 +43,7 @@ impl<'a> Launcher<'a> {
         settings: &'a Settings,
         ports: &'a Ports,
         routers: &'a Routers,
-        (descriptions, agents): (&'a Descriptions, &'a Agents),
+        (descriptions, memories, agents): (&'a Descriptions, &'a Memories, &'a Agents),
     ) -> Self {
         Self {
             store,
@@ -50,6 +51,7 @@ impl<'a> Launcher<'a> {
             proxies: ports.reports(),
             routers,
             descriptions,
+            memories,
             agents,
         }
     }
@@ -64,25 +66,19 @@ impl<'a> Launcher<'a> {
         turn: &mut Turn<'_, '_>,
     ) -> Result<(), Shortage> {
         self.check_reach(name, &revision.spec, &room.agent)?;
-        self.check_copies(name, &revision.spec, None)?;
-        let allotment = volume_mounts::take(
-            self.store,
-            (name, &revision.spec),
-            &BTreeMap::new(),
-            room,
-            turn,
-        )?;
-        let displaced = (revision.spec.task.has_persistent_volumes())
-            .then(|| volume_mounts::displaced_instance(self.store, name));
+        self.check_copies(name, &revision.spec, None, &room.agent)?;
+        let has_volumes = revision.spec.task.has_persistent_volumes();
+        let displaced = has_volumes.then(|| volume_mounts::displaced_instance(self.store, name));
         let mut instance = displaced.flatten().unwrap_or_default();
         if let Launch::Run(number) = launch {
             instance.run = Some(*number);
         }
         // Any other instance is a single attempt, and takes the ID of its task.
-        if instance.launches == 0 && (instance.run.is_none() || !allotment.volumes.is_empty()) {
+        if instance.launches == 0 && (instance.run.is_none() || has_volumes) {
             instance.id = format!("{}{}", instance_prefix(name), turn.env.uuid()).into();
         }
         instance.created = turn.now;
+        let allotment = self.take(name, &revision.spec, &instance, room, turn)?;
         self.launch(name, revision, &instance, allotment, room, turn);
         Ok(())
     }
@@ -97,27 +93,35 @@ impl<'a> Launcher<'a> {
         turn: &mut Turn<'_, '_>,
     ) -> Result<Relaunch, Shortage> {
         self.check_reach(name, &revision.spec, &room.agent)?;
-        self.check_copies(name, &revision.spec, Some(instance))?;
+        self.check_copies(name, &revision.spec, Some(instance), &room.agent)?;
         if room.grow(&revision.spec.task, &instance.volumes)? {
             return Ok(Relaunch::VolumesGrown);
         }
-        let allotment = volume_mounts::take(
-            self.store,
-            (name, &revision.spec),
-            &instance.volumes,
-            room,
-            turn,
-        )?;
-        let oldest = self
+        let allotment = self.take(name, &revision.spec, instance, room, turn)?;
+        let mut runs = self
             .store
             .workload(name)
-            .and_then(|it| it.runs.active.first());
+            .into_iter()
+            .flat_map(|job| &job.runs.active);
+        let oldest = runs.find(|run| !run.is_held(self.store.doubt()));
         let instance = Instance {
             run: oldest.map(|run| run.number),
             ..instance.clone()
         };
         self.launch(name, revision, &instance, allotment, room, turn);
         Ok(Relaunch::Launched)
+    }
+
+    fn take(
+        &mut self,
+        name: &Name,
+        spec: &Spec,
+        instance: &Instance,
+        room: &mut Room,
+        turn: &mut Turn<'_, '_>,
+    ) -> Result<Allotment, Shortage> {
+        let scheduler = &self.settings.config().name;
+        volume_mounts::take(self.store, scheduler, (name, spec), instance, room, turn)
     }
 
     /// Launches the next task of the instance `before`, with resources that were taken from `room`.
@@ -131,9 +135,19 @@ impl<'a> Launcher<'a> {
         turn: &mut Turn<'_, '_>,
     ) {
         let run = self.count_launch(name, before.run);
-        self.store
-            .record_launch(run.as_ref().map_or(turn.now, |it| it.due.max(turn.now)));
-        let launches = self.store.next_launch_number(before, turn.now);
+        let id_time = run.as_ref().map_or(turn.now, |run| run.due.max(turn.now));
+        let launches = self.next_launch_number(name, before, &room.agent, turn.now);
+        let task = &revision.spec.task;
+        let note = Note {
+            revision: self.store.record_launch(id_time, turn.now).0,
+            run: run.as_ref().map(|run| self.describe_attempt(name, run)),
+            writer: task.has_persistent_volumes().then(|| Writer {
+                workload: name.to_string(),
+                config: revision.config.0,
+                program: task.program_hash(),
+                launches,
+            }),
+        };
         let container = |it: &PodContainer| ContainerTask {
             name: it.name.clone(),
             task_id: format!("{}.{}.{launches}", before.id, it.name).into(),
@@ -199,9 +213,15 @@ impl<'a> Launcher<'a> {
         if revision.spec.is_pod() {
             let framework_id = self.store.framework_id.as_ref();
             let (own, containers) = (allotment.resources, allotment.containers);
-            room.launch_group(task_group(&parts, framework_id, own, containers));
+            let mut group = task_group(&parts, framework_id, own, containers);
+            if let Some(first) = group.task_group.tasks.first_mut() {
+                note.add_to(first);
+            }
+            room.launch_group(group);
         } else {
-            room.launch(task_info(&parts, allotment.resources));
+            let mut task = task_info(&parts, allotment.resources);
+            note.add_to(&mut task);
+            room.launch(task);
         }
         for group in revision.spec.networks(name) {
             self.give_address(&group, &instance, turn.now);
@@ -209,6 +229,46 @@ impl<'a> Launcher<'a> {
         self.store.drop_inherited_routes(&instance);
         let instance = self.store.add_task(name, instance, turn.now);
         turn.publish_task(name, instance, TaskState::TaskStaging, String::new());
+    }
+
+    /// Returns the number in the ID of an instance's next task. Unless this leader has seen the previous task, a lost state
+    /// may have launched further ones, which have ended.
+    fn next_launch_number(
+        &self,
+        name: &Name,
+        instance: &Instance,
+        agent: &Agent,
+        now: Timestamp,
+    ) -> u32 {
+        if instance.launches == 0 || self.store.has_seen(&instance.id) {
+            return instance.launches.saturating_add(1);
+        }
+        let is_certain =
+            self.memories.has_heard(agent) && self.store.doubt().is_none_or(Doubt::is_resolved);
+        let skipped = if is_certain {
+            0
+        } else {
+            earlier_releases::skipped_task_ids(
+                now.since(instance.staged),
+                self.store.restored.is_some(),
+            )
+        };
+        let remembered = self.memories.launches_of(name.as_str());
+        remembered
+            .max(instance.launches.saturating_add(skipped))
+            .saturating_add(1)
+    }
+
+    fn describe_attempt(&self, job: &Name, run: &Run) -> Attempt {
+        Attempt {
+            job: job.to_string(),
+            number: run.number,
+            due: run.due.0,
+            cause: run.cause.clone(),
+            launches: run.launches,
+            failures: run.failures,
+            remaining: self.store.workload(job).and_then(|job| job.runs.remaining),
+        }
     }
 
     fn check_reach(&self, name: &Name, spec: &Spec, agent: &Agent) -> Result<(), Shortage> {
@@ -220,13 +280,18 @@ impl<'a> Launcher<'a> {
         check_reach(self.store, (self.proxies, self.routers), name, spec, agent)
     }
 
-    /// Checks that no later copy can exist of the volumes that a task would get or create.
+    /// Checks that no later copy can exist of the volumes that a task would get or create, and that their agent has told
+    /// which version has used them last.
     fn check_copies(
         &self,
         name: &Name,
         spec: &Spec,
         instance: Option<&Instance>,
+        agent: &Agent,
     ) -> Result<(), Shortage> {
+        if spec.task.has_persistent_volumes() && self.memories.awaits(agent) {
+            return Err(Shortage::Volume);
+        }
         let own = spec.task.own_volumes().map(|(volume, _)| {
             instance.map(|it| VolumeName::of_instance(name, &it.id, &volume.path))
         });
@@ -287,7 +352,7 @@ impl<'a> Launcher<'a> {
     fn count_launch(&mut self, name: &Name, number: Option<u64>) -> Option<Run> {
         let mut runs = self.store.edit(name)?.runs.active.iter_mut();
         let run = runs.find(|run| Some(run.number) == number)?;
-        run.launches += 1;
+        (run.launches, run.doubt) = (run.launches + 1, None);
         Some(run.clone())
     }
 

@@ -22,6 +22,7 @@ mod pods;
 pub(super) mod probes;
 pub(super) mod proxies;
 pub(super) mod rebalancing;
+pub(super) mod recall;
 pub(super) mod reconciliation;
 pub(super) mod reports;
 pub(super) mod restore;

@@ -258,9 +258,14 @@ impl NetworkHandler<'_> {
             }
             true
         });
+        // An outdated list may have brought a member that has long ended.
+        let is_unconfirmed = |task: &TaskId| {
+            let is_reported = restored.is_some_and(|restored| restored.tasks.contains_key(task));
+            self.store.is_unconfirmed(task) || (network.unknown.contains_key(task) && !is_reported)
+        };
         for (name, tasks) in doubtful {
             let backends = contents.names.entry(name).or_default();
-            if backends.iter().all(|it| self.store.is_unconfirmed(it)) {
+            if backends.iter().all(is_unconfirmed) {
                 backends.extend(tasks);
             }
         }

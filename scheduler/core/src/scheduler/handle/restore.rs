@@ -1,27 +1,27 @@
 //! A state that is older than its cluster, because it was restored from an export or a backup.
 //!
 //! The cluster then has tasks and volumes that the state doesn't know. They are listed and left alone. A service starts
-//! nothing in their place, and stops nothing for their sake, until they are adopted or ended. `descriptions.rs` and
-//! `unknown_tasks.rs` adopt what leaves no doubt.
+//! nothing in their place, and stops nothing for their sake, until they are adopted or ended. `descriptions.rs`,
+//! `recall.rs` and `unknown_tasks.rs` take over what leaves no doubt.
 //!
 //! The *lost state* is the later one that had launched those tasks, and that the restored state has replaced.
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
-use messages::v1::TaskState;
+use extensions::descriptions::Birth;
 use messages::v1::task_status::Reason;
 use model::{AgentId, Role, TaskId};
 
-use super::{runs, volume_mounts, volume_moves};
+use super::{volume_mounts, volume_moves};
 use crate::Timestamp;
 use crate::event::Event;
 use crate::scheduler::parts::{Agents, KnownAgent, LaunchQueue, Presence, Session, Store};
-use crate::scheduler::update::{LaunchStage, Update};
-use crate::scheduler::{Effect, TaskRef, Turn};
+use crate::scheduler::update::Update;
+use crate::scheduler::{Effect, MissingAgents, TaskRef, Turn};
 use crate::spec::Service;
 use crate::state::{
-    Instance, Obstacle, Restored, UnknownVolume, VolumeName, Workload, instance_of,
+    Doubt, Instance, Obstacle, Restored, UnknownVolume, VolumeName, Workload, instance_of,
 };
 
 /// Time for which unknown tasks and volumes are looked for, since their agents may be away at first.
@@ -45,18 +45,50 @@ pub(crate) fn check_before_offers(
     }
 }
 
-/// Asks the master for all tasks, and about the unknown ones that were found before.
-pub(super) fn look_for_unknown_tasks(store: &mut Store, turn: &mut Turn<'_, '_>) {
-    // `until` is unset only at the start of a search, so moves that begin later are kept.
-    if store.restored.as_ref().is_some_and(|it| it.until.is_none()) {
-        volume_moves::forget_all(store);
-        runs::skip_lost(store, turn);
-        // A task that was only launched at the time of this state has probably run since.
-        for (workload, instance) in store.instances_of(store.workloads.keys()) {
-            store.edit_instance(&workload.name, &instance.id, Instance::mark_started);
-            volume_mounts::task_started(store, &instance);
+/// Begins the restore of a state that `mesos state restore` has marked.
+pub(crate) fn begin_if_marked(store: &mut Store) {
+    if let Some(restored) = store
+        .restored
+        .as_deref()
+        .filter(|restored| restored.until.is_none() && restored.doubt.is_none())
+    {
+        let restored = restored.clone();
+        begin(store, restored);
+    }
+}
+
+/// Puts all in doubt that a lost state may have changed.
+fn begin(store: &mut Store, mut restored: Restored) {
+    let (began, revision) = store.takeover();
+    let doubt = Doubt {
+        revision,
+        version: store.version,
+        began,
+        lacks_notes: restored.lacks_revision,
+        ..Doubt::default()
+    };
+    for (name, workload) in store.workloads.clone() {
+        if let Some((job, edited)) = workload.spec().job().zip(store.edit(&name)) {
+            edited.runs.is_parent_in_doubt = true;
+            edited.runs.mark_doubtful(job, &doubt, 0);
         }
     }
+    (restored.until, restored.absent, restored.doubt) = (None, None, Some(doubt));
+    store.set_restored(Some(restored));
+    for volume in store.moving_volumes() {
+        volume_moves::forget(store, &volume);
+    }
+    // A task that was only launched at the time of this state has probably run since. Agents know that of jobs.
+    for (workload, instance) in store.instances_of(store.workloads.keys()) {
+        if instance.run.is_none() {
+            store.edit_instance(&workload.name, &instance.id, Instance::mark_started);
+        }
+        volume_mounts::task_started(store, &instance);
+    }
+}
+
+/// Asks the master for all tasks, and about the unknown ones that were found before.
+pub(super) fn look_for_unknown_tasks(store: &mut Store, turn: &mut Turn<'_, '_>) {
     if let Some(restored) = store.restored_mut() {
         restored.until.get_or_insert(turn.now + SEARCH_TIME);
         turn.reconcile_all();
@@ -71,21 +103,6 @@ pub(super) fn suggests_lost_state(store: &Store, instance: &Instance, update: &U
     update.has_ended()
         && update.reason == Some(Reason::Reconciliation)
         && instance.started.is_some()
-        && store.is_unconfirmed(&instance.task_id)
-}
-
-/// Returns whether the agent of a job's attempt doesn't know it. Either its launch was lost, or it has ended and a
-/// later state has acknowledged that.
-pub(super) fn may_have_run_in_lost_state(
-    store: &Store,
-    instance: &Instance,
-    update: &Update,
-) -> bool {
-    let is_unknown =
-        update.state == TaskState::TaskGone && update.stage == LaunchStage::NotDelivered;
-    is_unknown
-        && instance.run.is_some()
-        && !instance.is_known_to_have_started()
         && store.is_unconfirmed(&instance.task_id)
 }
 
@@ -121,17 +138,21 @@ pub(super) fn notice(
     sign: String,
     turn: &mut Turn<'_, '_>,
 ) {
-    if store
-        .restored
-        .as_ref()
-        .is_some_and(|it| it.is_looking(turn.now))
-    {
-        return;
+    if !(store.restored.as_ref()).is_some_and(|restored| restored.is_looking(turn.now)) {
+        begin_again(store, session, sign, turn);
     }
+}
+
+/// Begins a restore in any case.
+pub(super) fn begin_again(
+    store: &mut Store,
+    session: &mut Session,
+    sign: String,
+    turn: &mut Turn<'_, '_>,
+) {
     turn.publish(Event::OlderState(sign));
-    let mut restored = store.restored.as_deref().cloned().unwrap_or_default();
-    (restored.until, restored.absent) = (None, None);
-    store.set_restored(Some(restored));
+    let restored = store.restored.as_deref().cloned().unwrap_or_default();
+    begin(store, restored);
     look_for_unknown_tasks(store, turn);
     session.await_reports(turn.now);
 }
@@ -154,22 +175,24 @@ fn update_owners(store: &mut Store, task: &TaskId, now: Timestamp) {
     }
 }
 
-/// Records the agents that are away or unreachable at a restore. Any of them may have tasks of the lost state.
-pub(crate) fn set_absent_agents(
-    store: &mut Store,
-    agents: &Agents,
-    mut unreachable: BTreeMap<AgentId, String>,
-) {
-    if store
-        .restored
-        .as_ref()
-        .is_some_and(|it| it.absent.is_none())
+/// Records the agents that are away or unreachable at a restore, since any of them may have tasks of the lost state.
+/// Stops waiting for those that are gone.
+pub(crate) fn review_missing_agents(store: &mut Store, agents: &Agents, missing: &MissingAgents) {
+    let Some(restored) = &store.restored else {
+        return;
+    };
+    let mut absent = restored.absent.clone().unwrap_or_else(|| {
+        let away = agents
+            .all()
+            .filter(|known| known.presence == Presence::Away);
+        let away = away.map(|known| (known.agent.id.clone(), known.agent.host.clone()));
+        away.chain(missing.unreachable.clone()).collect()
+    });
+    absent.retain(|id, _| !agents.has_successor(id) && !missing.gone.contains_key(id));
+    if restored.absent.as_ref() != Some(&absent)
         && let Some(restored) = store.restored_mut()
     {
-        let away = agents.all().filter(|it| it.presence == Presence::Away);
-        unreachable.extend(away.map(|it| (it.agent.id.clone(), it.agent.host.clone())));
-        unreachable.retain(|id, _| !agents.has_successor(id));
-        restored.absent = Some(unreachable);
+        restored.absent = Some(absent);
     }
 }
 
@@ -183,8 +206,15 @@ pub(crate) fn review_absent_agents(
     let Some(restored) = &store.restored else {
         return;
     };
+    let has_absent = restored
+        .absent
+        .as_ref()
+        .is_none_or(|absent| !absent.is_empty());
+    if has_absent || store.doubt().is_some_and(Doubt::is_open) {
+        turn.effects.push(Effect::ListMissingAgents);
+    }
     let Some(mut absent) = restored.absent.clone() else {
-        return turn.effects.push(Effect::ListUnreachableAgents);
+        return;
     };
     let before = absent.len();
     // An agent that is no longer listed is unreachable, which proves nothing about its tasks.
@@ -202,14 +232,23 @@ pub(crate) fn review_absent_agents(
 
 /// Records the volumes of the listed agents that no instance has. Ends the restore once nothing is
 /// left or expected.
-pub(crate) fn note_unknown_volumes(store: &mut Store, agents: &Agents, now: Timestamp) {
+pub(crate) fn note_unknown_volumes(
+    store: &mut Store,
+    agents: &Agents,
+    scheduler: &str,
+    now: Timestamp,
+) {
     let Some(restored) = &store.restored else {
         return;
     };
     let (known, is_looking) = (store.known_volumes(), restored.is_looking(now));
     let present = agents.all_active().flat_map(|it| {
         let describe = |one| UnknownVolume::of(one, &it.agent.id, &it.agent.host);
-        it.total().filter_map(describe)
+        let is_foreign =
+            |resource| Birth::of(resource).is_some_and(|birth| birth.scheduler != scheduler);
+        it.total()
+            .filter(move |resource| !is_foreign(resource))
+            .filter_map(describe)
     });
     let present = present.filter(|(id, _)| is_looking || restored.volumes.contains_key(id));
     let mut volumes = restored.volumes.clone();
@@ -217,11 +256,22 @@ pub(crate) fn note_unknown_volumes(store: &mut Store, agents: &Agents, now: Time
     let lacks_resources = |it: &KnownAgent| it.resources.is_none();
     volumes.retain(|_, it| agents.active(&it.agent).is_none_or(lacks_resources));
     for (id, mut found) in present.filter(|(id, _)| !known.contains(id)) {
-        found.volume = restored.volumes.get(&id).and_then(|it| it.volume.clone());
+        if let Some(listed) = restored.volumes.get(&id) {
+            found.volume = listed.volume.clone();
+            found.is_unfinished = listed.is_unfinished;
+        }
         volumes.insert(id, found);
     }
     let (has_changed, has_tasks) = (volumes != restored.volumes, !restored.tasks.is_empty());
-    if !is_looking && !has_tasks && volumes.is_empty() {
+    let waits = |workload: &Arc<Workload>| {
+        restored.newer_writer(workload).is_some()
+            || workload
+                .runs
+                .active
+                .iter()
+                .any(|run| run.is_held(store.doubt()))
+    };
+    if !is_looking && !has_tasks && volumes.is_empty() && !store.workloads.values().any(waits) {
         store.set_restored(None);
     } else if has_changed && let Some(restored) = store.restored_mut() {
         restored.volumes = volumes;

@@ -5,7 +5,8 @@
 
 use std::sync::Arc;
 
-use crate::plan::runs::{MAX_ACTIVE_RUNS, progress_of_run};
+use super::runs;
+use crate::plan::runs::progress_of_run;
 use crate::plan::{Progress, Wait};
 use crate::request::{Accepted, Answer, Refusal};
 use crate::scheduler::admission::Edits;
@@ -43,10 +44,8 @@ pub(crate) fn start_unless_waiting(store: &mut Store, name: &Name, now: Timestam
     }
     if !current.spec.runs_on_deploy() {
         end_wait(store.edit(name)?, now);
-    } else if workload.runs.active.len() < MAX_ACTIVE_RUNS {
-        let job = store.edit(name)?;
-        let number = job.runs.add(now, None);
-        await_run(job, number, now);
+    } else if let Some(number) = runs::for_deployment(store, name, current.version, now) {
+        await_run(store.edit(name)?, number, now);
     } else {
         return Some(Wait::Failed("it has too many unfinished runs".to_owned()));
     }
@@ -64,10 +63,11 @@ fn start_jobs(store: &mut Store, workload: &Workload, now: Timestamp) -> Option<
         let Some(deployment) = &deployment else {
             return Some(Wait::For(job.clone()));
         };
-        let number = match store.edit_job(job).map(|it| &mut it.runs) {
-            Ok(runs) if runs.active.len() < MAX_ACTIVE_RUNS => runs.add(now, None),
-            Ok(_) => return Some(Wait::Failed(format!("{job} has too many unfinished runs"))),
-            Err(_) => return Some(Wait::Failed(format!("the job {job} does not exist"))),
+        if store.edit_job(job).is_err() {
+            return Some(Wait::Failed(format!("the job {job} does not exist")));
+        }
+        let Some(number) = runs::for_deployment(store, job, deployment.version, now) else {
+            return Some(Wait::Failed(format!("{job} has too many unfinished runs")));
         };
         for action in deployment.actions() {
             let other = store.workloads.get(&action.name);

@@ -11,7 +11,7 @@ use model::Role;
 
 use super::ends::TaskEnd;
 use super::volume_requests::Loss;
-use super::{Deployer, restore};
+use super::{Deployer, restore, runs};
 use crate::event::Event;
 use crate::plan::StopReason;
 use crate::request::{Accepted, AfterKill, Answer, Change, Refusal};
@@ -131,6 +131,7 @@ pub(crate) fn unblock(
     let workload = store.workloads.get(name).cloned();
     let workload = workload.ok_or_else(|| Refusal::UnknownWorkload(name.clone()))?;
     if restore::holds_up(store, &workload) {
+        runs::stop_waiting(store, name);
         let consumers = store
             .connected(&workload)
             .into_iter()

@@ -6,7 +6,7 @@ use messages::v1::TaskState;
 use model::TaskId;
 
 use super::ends::TaskEnd;
-use super::{health, images, pods, probes, restore, volume_mounts};
+use super::{health, images, pods, probes, restore, runs, volume_mounts};
 use crate::Timestamp;
 use crate::event::Event;
 use crate::scheduler::parts::{Agents, Failures, Session, Store};
@@ -34,13 +34,8 @@ pub(crate) fn received(
         }
         return;
     };
-    let may_have_run = restore::may_have_run_in_lost_state(store, &old, update);
-    if may_have_run || restore::suggests_lost_state(store, &old, update) {
+    if restore::suggests_lost_state(store, &old, update) {
         session.reconcile_all_once(turn);
-    }
-    // The master is asked about this task again, when its reports have shown whether the state is out of date.
-    if may_have_run && !session.has_all_reports(turn.now) {
-        return;
     }
     // Only the agent's own update tells whether a run resumes. Without that update it does, which loses no work.
     let may_be_resent = store.is_unconfirmed(&update.task_id)
@@ -75,6 +70,7 @@ pub(crate) fn received(
     }
     if update.state == TaskState::TaskRunning {
         store.record_seen(&old);
+        runs::confirm(store, &workload, &old);
     }
 
     let (spec, mut new) = (workload.spec_of(&old), Instance::clone(&old));

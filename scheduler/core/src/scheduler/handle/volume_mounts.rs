@@ -10,17 +10,25 @@ use crate::spec::Spec;
 use crate::state::{CopyState, Disk, Instance, Owner, Shortage, VolumeCopy, VolumeName};
 use crate::{Name, Timestamp, VolumeId};
 
-/// Takes what a task needs from an offer, or nothing. Creates those volumes of its group that don't exist yet. `own` are
-/// the copies that its instance has already.
+/// Takes what a task needs from an offer, or nothing. Creates those volumes of its group that don't exist yet.
 pub(super) fn take(
     store: &mut Store,
+    scheduler: &str,
     (name, spec): (&Name, &Spec),
-    own: &BTreeMap<String, VolumeId>,
+    instance: &Instance,
     room: &mut Room,
     turn: &mut Turn<'_, '_>,
 ) -> Result<Allotment, Shortage> {
+    let birth = |path: &String| {
+        let volume = VolumeName::of_instance(name, &instance.id, path);
+        (path.clone(), store.birth(&volume, scheduler, false))
+    };
+    let (own, births) = (
+        &instance.volumes,
+        &spec.task.volume_paths().into_iter().map(birth).collect(),
+    );
     if !spec.task.has_group_volumes() {
-        return room.take(spec, own, turn.env);
+        return room.take(spec, own, births, turn.env);
     }
     // An earlier launch on the same offers may have decided about the agent.
     let pinned = (store.workloads.get(name)).and_then(|it| store.pinned_by(it, &spec.task));
@@ -29,14 +37,15 @@ pub(super) fn take(
     }
     let mut created = Vec::new();
     let allotment = room.all_or_nothing(|room| {
-        let mut allotment = room.take(spec, own, turn.env)?;
+        let mut allotment = room.take(spec, own, births, turn.env)?;
         for mount in spec.task.group_volumes() {
             let volume = VolumeName::in_group_of(name, mount.name).ok_or(Shortage::Volume)?;
             let id = match store.volumes.get(&volume).and_then(|it| it.current()) {
                 Some(copy) => copy.id.clone(),
                 None => {
+                    let birth = store.birth(&volume, scheduler, false);
                     let (id, disk) =
-                        room.create_shared(&volume, size_of(store, &volume), turn.env)?;
+                        room.create_shared((&volume, &birth), size_of(store, &volume), turn.env)?;
                     let state = CopyState::Empty { launches: 0 };
                     let copy = VolumeCopy::new(id.clone(), &room.agent, disk, state, turn.now);
                     created.push((volume, copy));

@@ -26,7 +26,9 @@ use crate::request::{MoveStep, Refusal};
 use crate::scheduler::parts::{Agents, ListState, Settings, Store, Volumes};
 use crate::scheduler::turn::Timers;
 use crate::scheduler::{Timer, Turn};
-use crate::state::{CopyState, Goal, MoveStage, Owner, Volume, VolumeMove};
+use crate::state::{
+    CopyState, Goal, MoveStage, Owner, UnknownVolume, Volume, VolumeMove, VolumeName,
+};
 use crate::{MoveId, Timestamp, VolumeId};
 
 /// Time after a command's latest request at which its move counts as interrupted. A new leader starts it again.
@@ -295,10 +297,12 @@ impl VolumeMover<'_> {
     pub(crate) fn offered(&mut self, rooms: &mut [Room], turn: &mut Turn<'_, '_>) {
         for cargo in Cargo::all(self.store, self.settings) {
             let is_suitable = |room: &&mut Room| cargo.suits(self.store, self.agents, room);
+            let birth =
+                |name: &VolumeName| self.store.birth(name, &self.settings.config().name, true);
             let created = rooms
                 .iter_mut()
                 .find(is_suitable)
-                .map(|it| cargo.create_copies(it, turn));
+                .map(|it| cargo.create_copies(birth, it, turn));
             for (volume, copy) in created.into_iter().flatten().flatten() {
                 self.store.add_copy(&volume, copy);
             }
@@ -323,14 +327,26 @@ pub(crate) fn renew_lease(timers: &mut Timers, id: &MoveId, now: Timestamp) {
     timers.set(Timer::EndMove(id.clone()), now + MOVE_LEASE);
 }
 
-/// Forgets the moves of a restored state. The lost state may have finished them, so their incoming copies count as
-/// unknown ones, which nothing destroys.
-pub(super) fn forget_all(store: &mut Store) {
-    for volume in store.moving_volumes() {
-        store.edit_volume(&volume.name, |volume| {
-            volume.moving = None;
-            volume.copies.retain(|it| it.state != CopyState::Incoming);
-        });
+/// Ends a move of a restored state without destroying its copy, since the lost state may have finished it. The copy is
+/// listed as unfinished until its agent has told.
+pub(super) fn forget(store: &mut Store, volume: &Volume) {
+    store.edit_volume(&volume.name, |volume| {
+        volume.moving = None;
+        volume
+            .copies
+            .retain(|copy| copy.state != CopyState::Incoming);
+    });
+    if let Some((copy, restored)) = volume.incoming().zip(store.restored_mut()) {
+        let unfinished = UnknownVolume {
+            agent: copy.agent.id.clone(),
+            host: copy.agent.host.clone(),
+            path: volume.name.path(),
+            role: copy.disk.as_ref().map(|disk| disk.role.clone()),
+            volume: Some(volume.name.clone()),
+            birth: None,
+            is_unfinished: true,
+        };
+        restored.volumes.insert(copy.id.clone(), unfinished);
     }
 }
 

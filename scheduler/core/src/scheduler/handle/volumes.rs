@@ -214,6 +214,7 @@ impl VolumeHandler<'_> {
             || volume.current().is_some()
             || volume.moving.is_some()
             || volume.newest() != Some(copy)
+            || self.agents.has_lost_folder(&copy.id)
         {
             return false;
         }

@@ -32,6 +32,8 @@ pub(crate) struct Agents {
     drains: BTreeMap<AgentId, BTreeSet<DrainCause>>,
     /// The quotas that limit the scheduler's roles, including those of their ancestors.
     quotas: Vec<QuotaConfig>,
+    /// The copies that the master lists, although their agents have said that their folders are gone.
+    lost_folders: BTreeSet<VolumeId>,
     list_state: ListState,
     /// Whether the list was ever needed for more than a survey of copies.
     was_polled: bool,
@@ -142,6 +144,16 @@ impl Agents {
         self.listed > copy.since && agent.volume(&copy.id).is_none()
     }
 
+    pub(crate) fn has_lost_folder(&self, copy: &VolumeId) -> bool {
+        self.lost_folders.contains(copy)
+    }
+
+    pub(crate) fn set_lost_folders(&mut self, copies: BTreeSet<VolumeId>) {
+        if mem::replace(&mut self.lost_folders, copies) != self.lost_folders {
+            self.changes.insert(Changed::Agents);
+        }
+    }
+
     /// Returns whether the list says that no task uses a volume on this agent.
     pub(crate) fn shows_unused(&self, agent: &AgentId, volume: &VolumeId) -> bool {
         let resources = self.active(agent).and_then(|it| it.resources.as_ref());
@@ -163,7 +175,8 @@ impl Agents {
             None => {
                 (self.list_state() == ListState::Available).then_some(Obstacle::AgentAway(host))
             }
-            Some(_) => self.lacks(copy).then_some(Obstacle::VolumeMissing(host)),
+            Some(_) => (self.lacks(copy) || self.has_lost_folder(&copy.id))
+                .then_some(Obstacle::VolumeMissing(host)),
         }
     }
 

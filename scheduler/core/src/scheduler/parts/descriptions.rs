@@ -8,6 +8,7 @@ use std::mem;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use extensions::Extension;
 use extensions::descriptions::{Describe, Described, Description};
 use extensions::exchange::{Exchange, Intervals, Status};
 use model::AgentId;
@@ -33,6 +34,8 @@ pub(crate) struct Descriptions {
     unconfirmed: BTreeSet<VolumeName>,
     /// The copies that some scheduler has created, and that the state doesn't have.
     strangers: BTreeMap<VolumeId, (AgentId, SocketAddr)>,
+    /// The copies on which a task could not start, each with whether its agent has said that its folder is gone.
+    suspects: BTreeMap<VolumeId, bool>,
     /// Whether the master's list of agents is due, which shows such copies.
     wants_list: bool,
     has_list: bool,
@@ -45,6 +48,14 @@ struct Asked {
     exchange: Exchange,
     request: Describe,
     answer: Option<Described>,
+}
+
+/// An agent's word on a copy.
+pub(crate) enum Testimony {
+    Described(Description),
+    Undescribed,
+    /// The agent stores no descriptions.
+    Unsupported,
 }
 
 impl Descriptions {
@@ -82,14 +93,29 @@ impl Descriptions {
         self.strangers.extend(found.filter_map(located));
     }
 
-    /// Returns those of them that describe themselves as this scheduler's, each with its agent.
-    pub(crate) fn own_strangers(&self) -> Vec<(VolumeId, AgentId, Description)> {
-        let described = self.strangers.iter().filter_map(|(id, (agent, address))| {
-            let description = self.stored(*address, id)?.as_ref()?;
-            self.is_own(description)
-                .then(|| (id.clone(), agent.clone(), description.clone()))
+    /// Returns those of them whose agents have answered, each with its agent and the answer.
+    pub(crate) fn answered_strangers(&self) -> Vec<(VolumeId, AgentId, Testimony)> {
+        let answered = self.strangers.iter().filter_map(|(id, (agent, address))| {
+            let testimony = match self.stored(*address, id) {
+                Some(Some(description)) => Testimony::Described(description.clone()),
+                Some(None) => Testimony::Undescribed,
+                None => self
+                    .is_unsupported(*address)
+                    .then_some(Testimony::Unsupported)?,
+            };
+            Some((id.clone(), agent.clone(), testimony))
         });
-        described.collect()
+        answered.collect()
+    }
+
+    /// Returns the copies whose folders are gone.
+    pub(crate) fn lost_folders(&self) -> BTreeSet<VolumeId> {
+        let lost = self.suspects.iter().filter(|(_, is_lost)| **is_lost);
+        lost.map(|(id, _)| id.clone()).collect()
+    }
+
+    pub(crate) fn scheduler(&self) -> &str {
+        &self.scheduler
     }
 
     pub(crate) fn forget_stranger(&mut self, id: &VolumeId) {
@@ -117,6 +143,16 @@ impl Descriptions {
         }
         if asked.exchange.status() != before || asked.answer != described {
             self.changes.insert(Changed::Descriptions);
+        }
+        for id in &asked.request.suspects {
+            if described
+                .as_ref()
+                .is_some_and(|answer| answer.lost.contains(id))
+            {
+                self.suspects.insert(id.as_str().into(), true);
+            } else {
+                self.suspects.remove(id.as_str());
+            }
         }
         asked.answer = described;
     }
@@ -149,6 +185,17 @@ impl Descriptions {
             self.stored(*address, id).is_some() || self.cannot_answer(*address)
         };
         self.has_list && self.strangers.iter().all(is_heard)
+    }
+
+    /// Returns the agent of an unknown copy, if that may yet tell what the copy is.
+    pub(crate) fn awaited_for<'a>(&self, id: &VolumeId, agents: &'a Agents) -> Option<&'a Agent> {
+        let (agent, address) = self.strangers.get(id)?;
+        let agent = &*agents.get(agent)?.agent;
+        // Other agents may be silent because they have no descriptions.
+        let will_answer = agent.has(Extension::RememberedLaunches) == Some(true);
+        let is_awaited = will_answer || !self.cannot_answer(*address);
+        (self.stored(*address, id).is_none() && !self.is_unsupported(*address) && is_awaited)
+            .then_some(agent)
     }
 
     /// Returns whether a task may get the current copy of a volume.
@@ -219,6 +266,23 @@ impl Descriptions {
                 requests.entry(*address).or_default();
             }
         }
+        for id in store.take_suspects() {
+            self.suspects.entry(id).or_default();
+        }
+        // A lost folder is looked for again and again, since an import or an operator may bring it back.
+        self.suspects.retain(|id, _| {
+            let address = store
+                .copy(id.as_str())
+                .and_then(|(_, copy)| address_of(&copy, agents));
+            address.is_some_and(|address| {
+                requests
+                    .entry(address)
+                    .or_default()
+                    .suspects
+                    .insert(id.to_string());
+                true
+            })
+        });
         for (address, request) in requests {
             self.ask(address, request, turn);
         }

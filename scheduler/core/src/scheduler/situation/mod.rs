@@ -6,7 +6,7 @@ pub(super) mod pinning;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::parts::{
-    Agents, Descriptions, ListState, Ports, Presence, Routers, Session, Settings, Store,
+    Agents, Descriptions, ListState, Memories, Ports, Presence, Routers, Session, Settings, Store,
 };
 use crate::placement::Constraints;
 use crate::plan::{PortFacts, Situation, Unknown, Wait};
@@ -19,7 +19,7 @@ use fit::Fit;
 pub(super) fn gather<'a>(
     fit: &Fit<'a>,
     store: &'a Store,
-    session: &Session,
+    (session, memories): (&Session, &Memories),
     settings: &'a Settings,
     (ports, routers, descriptions): (&'a Ports, &'a Routers, &Descriptions),
     wait: Option<Wait>,
@@ -72,7 +72,10 @@ pub(super) fn gather<'a>(
         moving: moving.collect(),
         pinning,
         volume_obstacles: obstacles.collect(),
-        unknown: unknown(store, fit, session, now),
+        unknown: Unknown {
+            is_asking: memories.is_asking(),
+            ..unknown(store, fit, session, now)
+        },
         ports: PortFacts {
             config: &settings.config().proxy,
             proxies: ports.reports(),
@@ -157,6 +160,8 @@ fn unknown<'a>(store: &'a Store, fit: &Fit<'a>, session: &Session, now: Timestam
         rivals: rivals.collect(),
         stray: restored.and_then(|it| it.own_copy_for(workload, None, role)),
         restored,
+        doubt: store.doubt(),
+        is_asking: false,
         is_early,
         reports_due: due.into_iter().flatten().filter(|it| *it > now).min(),
         has_agents: agents.list_state() != ListState::Pending,

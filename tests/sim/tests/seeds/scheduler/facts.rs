@@ -110,6 +110,8 @@ pub enum Fact {
     Exported,
     /// The operator has stopped the schedulers, and has put that copy in the place of their state.
     Restored,
+    /// This agent has told a scheduler the launches that it remembers.
+    Recalled(usize),
     /// The master has passed on the launch of a rival's task, which is preemptible or not.
     RivalSent(TaskId, AgentId, bool),
     /// The master has sent a kill for such a task.

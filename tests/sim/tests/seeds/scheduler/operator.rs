@@ -603,7 +603,7 @@ impl Operator {
         if advice.contains(&format!("`mesos abandon {name}`"))
             && observer.with_rules(|it| may_abandon(workload, advice, &it.truth))
         {
-            self.rescue(&name, advice).await?;
+            self.rescue(workload, advice).await?;
         }
         let (service, wanted) = (plan.workloads[workload].service()?, self.wanted[workload]?);
         if service.layout == Layout::Filler {

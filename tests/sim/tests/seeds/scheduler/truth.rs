@@ -841,6 +841,7 @@ impl Truth {
             | Fact::Rebalancing(_)
             | Fact::Listed(..)
             | Fact::LimitReached(_)
+            | Fact::Recalled(_)
             | Fact::RivalSent(..)
             | Fact::RivalKilled(_)
             | Fact::BatchEnded(_)

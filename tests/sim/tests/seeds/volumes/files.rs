@@ -69,6 +69,7 @@ impl VolumeFiles for Volumes {
             let id = id(&folder);
             let origin = disk.with_folder(folder, |folder| {
                 match change {
+                    FolderChange::Create { .. } => {}
                     FolderChange::RemoveStaging => folder.staged = None,
                     FolderChange::Mark => folder.is_marked = true,
                     FolderChange::Unmark => folder.is_marked = false,

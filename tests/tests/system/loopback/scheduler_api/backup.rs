@@ -164,14 +164,57 @@ fn a_restore_repeats_no_run_of_a_scheduled_job() {
     let restore = format!("state restore {export} --work_dir={folder} --force");
     site.mesos(0, &restore, "");
     site.replace_scheduler("scheduler", &[]);
-    eventually("a run is skipped", || {
-        let job = site.get("/v1/workloads/tick");
-        job.to_string().contains("skipped")
-    });
     wait_for_two_more_runs();
     let numbers = runs();
     let distinct: BTreeSet<_> = numbers.iter().collect();
     assert_eq!(distinct.len(), numbers.len(), "{numbers:?}");
+    let job = site.get("/v1/workloads/tick").to_string();
+    assert!(!job.contains("skipped"), "{job}");
+}
+
+#[test]
+fn a_restore_names_the_batches_that_it_revives_and_a_newer_one_can_be_killed() {
+    let mut site = ServiceCluster::start(28_900);
+    let (folder, export) = (site.path("scheduler"), site.path("state.json"));
+    let submit = |site: &ServiceCluster, name: &str| {
+        site.mesos(
+            0,
+            &format!("run --detach --name={name} --cpus=0.1 -- sleep 600"),
+            "",
+        );
+        eventually("its command runs", || {
+            site.mesos(0, &format!("status {name}"), "")
+                .contains("1 running")
+        });
+    };
+    submit(&site, "older");
+    site.mesos(0, &format!("state export {folder} --output={export}"), "");
+    submit(&site, "newer");
+
+    site.stop_scheduler();
+    let restore = format!("state restore {export} --work_dir={folder} --force");
+    assert_has(&site.mesos(0, &restore, ""), "removed later: older.");
+    site.replace_scheduler("scheduler", &[]);
+    let unknown = site.mesos(0, "state unknown", "");
+    assert_eq!(unknown.matches("  batch ").count(), 1, "{unknown}");
+    let (_, listed) = unknown.split_once("  batch ").unwrap();
+    let (id, rest) = listed.split_once(' ').unwrap();
+    assert_has(rest, "1 running, such as newer");
+
+    site.mesos(0, &format!("kill {id}"), "");
+    assert!(!site.mesos(0, "state unknown", "").contains("  batch "));
+    assert_has(&site.mesos(0, "status older", ""), "1 running");
+}
+
+#[test]
+fn a_due_run_without_a_task_is_cancelled_by_a_kill() {
+    let site = ServiceCluster::start(28_600);
+    let job = "job: nightly\ncommand: date\nschedule: R//P1D\nconstraints: [hostname IS nowhere]";
+    site.mesos(0, "deploy --no-wait -", job);
+    let has_run = || site.get("/v1/workloads/nightly")["active_runs"][0] == 1;
+    eventually("a run is due", has_run);
+    assert_has(&site.mesos(0, "kill nightly", ""), "Cancelled the runs");
+    assert!(!has_run());
 }
 
 #[test]

@@ -67,7 +67,7 @@ impl Store {
         let mut store = Self {
             state: state.clone(),
             written: state.clone(),
-            launch_times: task_ids::LaunchTimes::new(state.launched, now),
+            launch_times: task_ids::LaunchTimes::new(&state, now),
             ended_tasks: ended_tasks::EndedTasks::new(&state),
             ..Self::default()
         };
@@ -267,6 +267,14 @@ impl Store {
             .uptime
             .times_mut()
             .for_each(|it| step.move_past(it));
+        step.move_past(&mut self.launch_times.elected);
+        if self.doubt().is_some()
+            && let Some(doubt) = self
+                .restored_mut()
+                .and_then(|restored| restored.doubt.as_mut())
+        {
+            step.move_past(&mut doubt.began);
+        }
         for (name, old) in self.workloads.clone() {
             let mut shifted = Workload::clone(&old);
             shift_workload(&mut shifted, step);

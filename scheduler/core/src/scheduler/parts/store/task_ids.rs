@@ -1,32 +1,30 @@
-//! The IDs of new tasks. None may be that of a task which a later state, now lost, has launched.
-
-use std::ops::Range;
+//! The revisions of launches, and the IDs of their tasks. No ID may be that of a task which a lost state has launched.
 
 use model::TaskId;
 
 use crate::scheduler::parts::Store;
-use crate::state::{Instance, Run};
+use crate::state::{Run, State};
 use crate::{Name, Timestamp};
-
-/// The least number of task IDs that an instance skips after a restore, when the clock may be behind the lost state's.
-const SKIPPED_AFTER_RESTORE: u32 = 100;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct LaunchTimes {
-    /// Whether this leader has launched a task.
-    has_launched: bool,
+    /// The time of this leader's election.
+    pub(super) elected: Timestamp,
+    /// The revision of the state that it has inherited.
+    inherited: Timestamp,
+    /// The revisions of its first and its latest launch.
+    own: Option<(Timestamp, Timestamp)>,
     /// The task ID of a run that was due before this time may be taken: by a lost state, or before the clock was set back.
     ids_used_until: Timestamp,
-    /// The time from the latest launch that this leader has inherited to its election.
-    unseen: Range<Timestamp>,
 }
 
 impl LaunchTimes {
-    pub(super) fn new(last_inherited: Timestamp, now: Timestamp) -> Self {
+    pub(super) fn new(state: &State, now: Timestamp) -> Self {
         Self {
-            has_launched: false,
-            ids_used_until: now.max(Timestamp(last_inherited.0 + 1)),
-            unseen: last_inherited..now,
+            elected: now,
+            inherited: state.revision,
+            own: None,
+            ids_used_until: now.max(Timestamp(state.launched.0 + 1)),
         }
     }
 
@@ -37,36 +35,35 @@ impl LaunchTimes {
 }
 
 impl Store {
-    /// Records a launch, with the latest time that its task's ID may have.
-    pub(crate) fn record_launch(&mut self, time: Timestamp) {
-        self.state.launched = self.launched.max(time);
-        self.launch_times.has_launched = true;
+    /// Records a launch, with the latest time that its task's ID may have. Returns its revision.
+    ///
+    /// Revisions keep up with the clock. So those of a restored state leave a gap for the lost state's, which a counter
+    /// would use again.
+    pub(crate) fn record_launch(&mut self, id_time: Timestamp, now: Timestamp) -> Timestamp {
+        let revision = now.max(Timestamp(self.revision.0 + 1));
+        (self.state.launched, self.state.revision) = (self.launched.max(id_time), revision);
+        let first = self.launch_times.own.map_or(revision, |(first, _)| first);
+        self.launch_times.own = Some((first, revision));
+        revision
     }
 
     pub(crate) fn has_launched(&self) -> bool {
-        self.launch_times.has_launched
+        self.launch_times.own.is_some()
     }
 
-    /// Returns the time in which a lost state may have launched tasks.
-    pub(crate) fn time_of_lost_state(&self, now: Timestamp) -> Range<Timestamp> {
-        let unseen = &self.launch_times.unseen;
-        // The clock may have been set back since the election.
-        unseen.start..unseen.end.min(now)
+    /// Returns the time of this leader's election, and the revision that it has inherited.
+    pub(crate) fn takeover(&self) -> (Timestamp, Timestamp) {
+        (self.launch_times.elected, self.launch_times.inherited)
     }
 
-    /// Returns the number in the ID of an instance's next task.
-    ///
-    /// Unless this leader has seen its previous task, a lost state may have launched further ones, which have ended. It
-    /// can't have launched more than one in each second.
-    pub(crate) fn next_launch_number(&self, instance: &Instance, now: Timestamp) -> u32 {
-        let is_latest = instance.launches == 0 || self.has_seen(&instance.id);
-        let seconds = u32::try_from(now.since(instance.staged).as_secs()).unwrap_or(0);
-        let skipped = match self.restored {
-            _ if is_latest => 0,
-            Some(_) => seconds.max(SKIPPED_AFTER_RESTORE),
-            None => seconds,
-        };
-        instance.launches.saturating_add(skipped).saturating_add(1)
+    /// Returns whether this leader has made the launch with this revision.
+    pub(crate) fn is_own_revision(&self, revision: Timestamp) -> bool {
+        (self.launch_times.own).is_some_and(|(first, latest)| (first..=latest).contains(&revision))
+    }
+
+    /// Makes sure that later revisions are higher than one that an agent has seen.
+    pub(crate) fn raise_revision(&mut self, seen: Timestamp) {
+        self.state.revision = self.revision.max(seen);
     }
 
     /// Returns the ID of the task for a run's latest launch, in Chronos' form. It has the run's due time, unless that

@@ -26,6 +26,8 @@ pub(super) struct VolumeIndex {
     edited: BTreeSet<VolumeName>,
     /// The copies on which this leader has launched or seen a task.
     trusted: BTreeSet<VolumeId>,
+    /// The copies on which a task could not start, until their agents are asked about their folders.
+    suspects: BTreeSet<VolumeId>,
 }
 
 impl VolumeIndex {
@@ -72,6 +74,22 @@ impl Store {
     /// Returns whether this leader has launched or seen a task on a current copy.
     pub(crate) fn is_trusted(&self, id: &VolumeId) -> bool {
         self.volume_index.trusted.contains(id)
+    }
+
+    /// Records that a task could not start, perhaps because the folder of a copy with data is gone.
+    pub(crate) fn suspect_folders(&mut self, instance: &Instance) {
+        for id in instance.copies() {
+            if self
+                .copy(id.as_str())
+                .is_some_and(|(_, copy)| copy.state == CopyState::Current)
+            {
+                self.volume_index.suspects.insert(id.clone());
+            }
+        }
+    }
+
+    pub(crate) fn take_suspects(&mut self) -> BTreeSet<VolumeId> {
+        mem::take(&mut self.volume_index.suspects)
     }
 
     pub(crate) fn take_edited_volumes(&mut self) -> BTreeSet<VolumeName> {

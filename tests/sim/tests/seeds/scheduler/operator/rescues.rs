@@ -10,7 +10,7 @@ use model::Resources;
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::{Operator, PAUSE, Reply, request};
+use super::{Operator, PAUSE, Reply, names_agent, request};
 use crate::faults;
 use crate::scheduler::facts::Fact;
 use crate::scheduler::plan::Remedy;
@@ -21,7 +21,8 @@ const ATTEMPTS: u32 = 10;
 
 impl Operator {
     /// Takes one of the two ways on that the advice about a lost machine names.
-    pub(super) async fn rescue(&mut self, name: &str, advice: &str) -> Option<()> {
+    pub(super) async fn rescue(&mut self, workload: usize, advice: &str) -> Option<()> {
+        let name = &self.site.plan.name(workload);
         // After a restore, a service may wait for an agent on which no copy is known. No archive replaces that.
         let has_lost_copy = self
             .call("POST", format!("/v1/preview-abandon/{name}"))
@@ -34,8 +35,27 @@ impl Operator {
             (Some(Remedy::Import), Some((_, rest))) if has_lost_copy => {
                 self.import(rest.split_once(" FILE`")?.0).await
             }
-            _ => self.abandon(name).await,
+            _ if has_lost_copy => self.abandon(name).await,
+            _ => {
+                self.give_up_unknown_copies(workload, advice);
+                self.abandon(name).await
+            }
         }
+    }
+
+    /// Notes the end of a workload's copies on the agent that an advice names. A restored state can't list them.
+    fn give_up_unknown_copies(&self, workload: usize, advice: &str) {
+        let copies: Vec<_> = self.scene.observer.with_rules(|rules| {
+            let truth = &rules.truth;
+            let lost = truth.tasks_of(workload).filter(|task| {
+                truth.is_forgotten(task) && names_agent(advice, task.launch.agent, truth)
+            });
+            lost.flat_map(|task| task.launch.volumes().cloned())
+                .collect()
+        });
+        copies
+            .into_iter()
+            .for_each(|id| self.note(Fact::GivenUp(id)));
     }
 
     /// Does what `mesos abandon` does: it names the copies, and then gives up exactly those.

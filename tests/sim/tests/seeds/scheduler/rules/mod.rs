@@ -33,6 +33,7 @@ use std::any::Any;
 use std::sync::Arc;
 use std::time::Duration;
 
+use extensions::launches::Recalled;
 use master::registrar::messages::Apply;
 use master_core::registry::Operation;
 use messages::internal::{
@@ -128,7 +129,7 @@ impl Rules {
                 Box::new(doubt::Doubt::default()),
                 Box::new(data::Data),
                 Box::new(newest::Newest),
-                Box::new(once::Once),
+                Box::new(once::Once::default()),
                 Box::new(resume::Resume),
                 Box::new(moves::Moves),
                 Box::new(places::Places),
@@ -247,6 +248,11 @@ impl Rules {
             && update.status.state() == TaskState::TaskFinished
         {
             facts.push(Fact::SuccessReported((&update.status.task_id).into()));
+        } else if let Some(Recalled { launches, .. }) = message.downcast_ref() {
+            let task = launches
+                .iter()
+                .find_map(|launch| self.truth.tasks.get(&launch.task));
+            facts.extend(task.map(|task| Fact::Recalled(task.launch.agent)));
         } else if let Some(Apply { operation, .. }) = message.downcast_ref() {
             facts.extend(match operation {
                 Operation::MarkUnreachable { agent, .. } | Operation::RemoveAgent { agent } => {

@@ -1,15 +1,21 @@
 //! At most once, where that was asked for: a singleton never runs twice at a time, and a run starts
 //! no more often than its job's retries allow. A database never runs twice on a volume of its group.
 
+use std::collections::BTreeSet;
+
 use super::Rule;
 use crate::cases::Limit;
 use crate::events::Event;
-use crate::scheduler::facts::Run;
+use crate::scheduler::facts::{Fact, Run};
 use crate::scheduler::plan::DATABASE;
 use crate::scheduler::truth::{Task, Truth};
 use crate::scheduler::workloads::{Layout, Workload};
 
-pub struct Once;
+#[derive(Default)]
+pub struct Once {
+    /// The agents that have told their launches since the restore.
+    heard: BTreeSet<usize>,
+}
 
 impl Rule for Once {
     fn name(&self) -> &'static str {
@@ -17,6 +23,11 @@ impl Rule for Once {
     }
 
     fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
+        match event {
+            Event::Fact(Fact::Restored) => self.heard.clear(),
+            Event::Fact(Fact::Recalled(agent)) => _ = self.heard.insert(*agent),
+            _ => {}
+        }
         let Event::Launched { task: id, .. } = event else {
             return None;
         };
@@ -60,7 +71,14 @@ impl Rule for Once {
             Workload::Job(job) if job.resumes => None,
             Workload::Job(job) => {
                 let run = task.launch.run?;
-                let runs: Vec<_> = others.filter_map(|other| other.launch.run).collect();
+                // Nobody can know the number of a lost run for another time before its agent has told.
+                let (untold, others): (Vec<_>, Vec<_>) = others.partition(|other| {
+                    truth.is_forgotten(other)
+                        && !self.heard.contains(&other.launch.agent)
+                        && (other.launch.run)
+                            .is_some_and(|lost| lost.number == run.number && lost.due != run.due)
+                });
+                let runs: Vec<_> = others.iter().filter_map(|other| other.launch.run).collect();
                 let is_scheduled = |run: Run| !truth.is_triggered(workload, run);
                 let has_number = |other: &&Run| other.number == run.number;
                 // A restored state may give the same time of the schedule another number.
@@ -76,7 +94,10 @@ impl Rule for Once {
                 // After a step of the clock, a time of the schedule can come again.
                 let is_time_repeated =
                     truth.has_clock_stepped && runs.iter().filter(has_number).count() < allowed;
-                let limits = [(is_excess && is_time_repeated, Limit::ClockStep)];
+                let limits = [
+                    (is_excess && is_time_repeated, Limit::ClockStep),
+                    (!is_excess && !untold.is_empty(), Limit::Unreachable),
+                ];
                 truth
                     .violates("once", is_excess, &limits)
                     .then(|| format!("{id} is start {starts} of {run:?}"))

@@ -88,9 +88,13 @@ fn count_unproven(workload: usize, run: u64, truth: &Truth) -> usize {
     let is_lost = |agent: &AgentId| {
         truth.is_former(agent) || (has_dead_zone && truth.unreachable.contains(agent))
     };
-    let launches = truth.assigned.iter();
+    // The record of an ended attempt follows its volume to another agent, so a launch that was sent knows better.
+    let launches = truth.assigned.iter().map(|(task, (agent, _))| {
+        let sent = truth.tasks.get(task);
+        (task, sent.map_or(agent, |sent| &sent.launch.agent_id))
+    });
     launches
-        .filter(|(task, (agent, _))| task.as_str().ends_with(&suffix) && is_lost(agent))
+        .filter(|(task, agent)| task.as_str().ends_with(&suffix) && is_lost(agent))
         .count()
 }
 

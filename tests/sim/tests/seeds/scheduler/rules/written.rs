@@ -31,13 +31,11 @@ impl Rule for Written {
         let is_asked_for =
             since.any(|it| it.change == Change::Rollback || it.program() == Some(program));
         truth.count_judged("written");
-        (program.generation < writer.generation && !is_asked_for && truth.restored.is_none()).then(
-            || {
-                format!(
-                    "{} starts '{program}' on the data of '{writer}'",
-                    launch.task
-                )
-            },
-        )
+        (program.generation < writer.generation && !is_asked_for).then(|| {
+            format!(
+                "{} starts '{program}' on the data of '{writer}'",
+                launch.task
+            )
+        })
     }
 }

@@ -1,0 +1,266 @@
+//! Corrects the state by the launches that agents remember.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use extensions::launches::{Launch, Recalled, Writer};
+use messages::v1::{TaskState, TaskStatus};
+use model::AgentId;
+
+use super::ends::TaskEnd;
+use super::{restore, runs};
+use crate::scheduler::parts::{Agents, ListState, Memories, Session, Store};
+use crate::scheduler::update::Update;
+use crate::scheduler::{ClockStep, Effect, MissingAgents, Turn};
+use crate::state::{Agent, Doubt, Goal, Instance, RunDoubt, Workload};
+use crate::{Name, Timestamp, earlier_releases};
+
+/// Records an agent's answer, and begins a restore if the agent is ahead of the state.
+pub(crate) fn answered(
+    store: &mut Store,
+    session: &mut Session,
+    memories: &mut Memories,
+    agent: SocketAddr,
+    mut answer: Recalled,
+    turn: &mut Turn<'_, '_>,
+) {
+    answer
+        .launches
+        .retain(|launch| !store.is_own_revision(Timestamp(launch.note.revision)));
+    let (elected, inherited) = store.takeover();
+    if let Some(latest) = answer
+        .launches
+        .iter()
+        .max_by_key(|launch| launch.note.revision)
+        && let revision = Timestamp(latest.note.revision)
+        && revision > inherited
+    {
+        let sign = format!("task {}", latest.task);
+        // A state that was restored before may have been put back once more.
+        if store
+            .doubt()
+            .is_some_and(|doubt| doubt.began < elected && doubt.began < revision)
+        {
+            restore::begin_again(store, session, sign, turn);
+        } else {
+            restore::notice(store, session, sign, turn);
+        }
+        store.raise_revision(revision);
+    }
+    for writer in answer
+        .launches
+        .iter()
+        .filter_map(|launch| launch.note.writer.as_ref())
+    {
+        note_writer(store, writer);
+    }
+    let is_known = |launch: &Launch| store.find_task(&launch.task).is_some();
+    memories.record(agent, answer, is_known, turn.env.now);
+    if store.doubt().is_some_and(Doubt::is_open) && !memories.is_asking() {
+        turn.effects.push(Effect::ListMissingAgents);
+    }
+}
+
+/// Records that a lost version has run another program on a service's volumes than the restored one would.
+fn note_writer(store: &mut Store, writer: &Writer) -> Option<()> {
+    let (name, config) = (
+        writer.workload.parse::<Name>().ok()?,
+        Timestamp(writer.config),
+    );
+    let (service, doubt) = (store.workload(&name)?, store.doubt()?);
+    let restored = service.target()?;
+    let is_own = config > doubt.version
+        && service
+            .revisions
+            .values()
+            .any(|version| version.config == config);
+    let is_at_stake = restored.spec.service().is_some() && restored.spec.task.writes_to_volumes();
+    if is_at_stake
+        && !is_own
+        && config > restored.config
+        && writer.program != restored.spec.task.program_hash()
+    {
+        store.restored_mut()?.newer_data.insert(name, config);
+    }
+    Some(())
+}
+
+/// Returns an update as it counts, or `None` if the master must be asked again later.
+///
+/// The master knows little of an attempt whose end a lost state has acknowledged. So its agent's memory decides.
+pub(crate) fn correct(store: &Store, memories: &mut Memories, update: &Update) -> Option<Update> {
+    let is_inferred =
+        update.has_ended() && update.uuid.is_none() && store.is_unconfirmed(&update.task_id);
+    let found = store.find_task(&update.task_id).filter(|_| is_inferred);
+    let Some((_, attempt)) = found.filter(|(_, instance)| instance.run.is_some()) else {
+        return Some(update.clone());
+    };
+    if let Some(end) = memories.end_of(&update.task_id) {
+        return Some(from_memory(&attempt, end.clone()));
+    }
+    (!memories.await_machine(&attempt.agent)).then(|| update.clone())
+}
+
+fn from_memory(attempt: &Instance, end: TaskStatus) -> Update {
+    Update::parse(&TaskStatus {
+        task_id: attempt.task_id.to_proto(),
+        agent_id: Some(attempt.agent.id.to_proto()),
+        // Like any update of an agent, it confirms the end.
+        uuid: Some(Default::default()),
+        ..end
+    })
+}
+
+/// Takes over the attempts that agents have told, and that the state doesn't know.
+pub(crate) fn take_over_runs(store: &mut Store, memories: &mut Memories, turn: &mut Turn<'_, '_>) {
+    let news = memories.take_news();
+    if news.is_empty() || store.doubt().is_none() {
+        return;
+    }
+    for (launch, host) in news {
+        take_over(store, &launch, host, turn);
+    }
+    // The lost state's clock may have been ahead.
+    store.shift_records(ClockStep::zero(turn.now));
+}
+
+fn take_over(
+    store: &mut Store,
+    launch: &Launch,
+    host: String,
+    turn: &mut Turn<'_, '_>,
+) -> Option<()> {
+    let (note, began) = (launch.note.run.as_ref()?, store.doubt()?.began);
+    let name: Name = note.job.parse().ok()?;
+    let workload = store.workload(&name)?.clone();
+    let (job, launched) = (
+        workload.spec().job()?,
+        Timestamp(launch.note.revision).min(turn.now),
+    );
+    let runs = &mut store.edit(&name)?.runs;
+    let index = runs.take_over(job, note, launched)?;
+    let is_latest = !runs.has_later_launch(note.number);
+    let run = runs.active.get_mut(index)?;
+    // The state knows better about a later attempt, and about one that it has launched itself.
+    if run.launches > note.launches || (run.launches == note.launches && run.doubt.is_none()) {
+        return None;
+    }
+    (run.launches, run.failures) = (note.launches, note.failures);
+    let Some(end) = launch.end.as_ref().map(|end| end.status()) else {
+        run.doubt = Some(RunDoubt::Running(launch.task.clone(), launch.agent.clone()));
+        return None;
+    };
+    run.doubt = Some(if is_latest {
+        RunDoubt::MayHaveRun
+    } else {
+        RunDoubt::Over
+    });
+    let ended = end
+        .timestamp
+        .and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+    let ended = ended.map_or(launched, Timestamp::from).min(turn.now);
+    let is_killed = end.state() == TaskState::TaskKilled && end.reason.is_none();
+    let attempt = Instance {
+        task_id: launch.task.clone(),
+        agent: Arc::new(Agent {
+            id: launch.agent.clone(),
+            host,
+            ..Agent::default()
+        }),
+        goal: if is_killed && !job.resume {
+            Goal::Stop
+        } else {
+            Goal::Run
+        },
+        staged: launched,
+        run: Some(run.number),
+        version: workload.current.version,
+        ..Instance::default()
+    };
+    let end = TaskEnd::new(&workload, &attempt, from_memory(&attempt, end).terminal());
+    let finished = end.count_for_job(runs, job, ended)?;
+    runs.history.make_contiguous().sort_by_key(|run| run.ended);
+    runs::announce_end(store, &name, finished, ended < began, turn);
+    Some(())
+}
+
+/// Lists the agents that have not told what they have run, and notes those that never will.
+pub(crate) fn review_unheard(
+    store: &mut Store,
+    agents: &Agents,
+    memories: &Memories,
+    missing: &MissingAgents,
+) {
+    let Some(mut doubt) = store.doubt().filter(|_| !memories.is_asking()).cloned() else {
+        return;
+    };
+    if doubt.unheard.is_none() {
+        doubt.has_lost_agent |=
+            memories.is_refused() || missing.gone.values().any(|since| *since > doubt.revision);
+        if doubt.lacks_notes || agents.all().any(|known| memories.has_gap(&known.agent)) {
+            skip_lost_numbers(store);
+        }
+    }
+    let unheard = doubt
+        .unheard
+        .get_or_insert_with(|| all_hosts(agents, missing));
+    unheard.retain(|id, _| {
+        agents
+            .get(id)
+            .is_none_or(|known| !memories.has_heard(&known.agent))
+    });
+    let count = unheard.len();
+    unheard.retain(|id, _| !missing.gone.contains_key(id) && !agents.has_successor(id));
+    doubt.has_lost_agent |= unheard.len() < count;
+    set_doubt(store, doubt);
+}
+
+fn all_hosts(agents: &Agents, missing: &MissingAgents) -> BTreeMap<AgentId, String> {
+    let listed = agents
+        .all()
+        .filter(|_| agents.list_state() == ListState::Available);
+    let listed = listed.map(|known| (known.agent.id.clone(), known.agent.host.clone()));
+    listed.chain(missing.unreachable.clone()).collect()
+}
+
+fn skip_lost_numbers(store: &mut Store) {
+    let skipped = |job: &Workload| {
+        Some((
+            job.name.clone(),
+            earlier_releases::skipped_runs(job.spec().job()?),
+        ))
+    };
+    for (name, count) in store.jobs().filter_map(skipped).collect::<Vec<_>>() {
+        if let Some(job) = store.edit(&name) {
+            job.runs.total += count;
+        }
+    }
+}
+
+/// Gives up the doubt's agents, since the lost state may have gone on as another framework.
+pub(crate) fn framework_removed(store: &mut Store) {
+    if let Some(doubt) = store
+        .doubt()
+        .filter(|doubt| doubt.unheard.is_none())
+        .cloned()
+    {
+        set_doubt(
+            store,
+            Doubt {
+                has_lost_agent: true,
+                ..doubt
+            },
+        );
+    }
+}
+
+fn set_doubt(store: &mut Store, doubt: Doubt) {
+    if store.doubt() != Some(&doubt)
+        && let Some(mut restored) = store.restored.as_deref().cloned()
+    {
+        restored.doubt = Some(doubt);
+        store.set_restored(Some(restored));
+    }
+}

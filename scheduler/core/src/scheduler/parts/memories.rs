@@ -1,0 +1,333 @@
+//! The launches that agents remember, as far as they have told this leader.
+//!
+//! A new leader can't tell whether its state is the latest one. So it asks each agent that is there, once, and starts no
+//! run before they have answered. Only after a restore does it wait for absent agents, and briefly.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::mem;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use extensions::Extension;
+use extensions::exchange::{Exchange, Intervals, Status};
+use extensions::launches::{Launch, Recall, Recalled};
+use messages::v1::TaskStatus;
+use model::{AgentId, FrameworkId, TaskId};
+
+use super::{Agents, ListState, Presence};
+use crate::Timestamp;
+use crate::scheduler::{Changed, Effect, Timer, Turn};
+use crate::state::{Agent, Doubt, State};
+
+const INTERVALS: Intervals = Intervals {
+    first_retry: Duration::from_millis(500),
+    max_retry: Duration::from_secs(10),
+    timeout: Duration::from_secs(2),
+};
+
+/// Interval at which an agent is asked while it runs an attempt of a lost state.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Time for which a restored state waits for agents that are away or silent. They return to a new master one by one.
+const RETURN_TIME: Duration = Duration::from_secs(60);
+
+/// Maximum number of agents whose first answer is awaited at a time.
+const MAX_AWAITED: usize = 512;
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Memories {
+    /// The framework of the inherited state. `None` if there is nothing to ask, or no way to.
+    framework: Option<FrameworkId>,
+    /// The launches after this revision are wanted.
+    after: Timestamp,
+    /// The attempts that the inherited state has not seen end, by their agents.
+    attempts: BTreeMap<AgentId, BTreeSet<TaskId>>,
+    /// The IDs of those agents by their addresses. An agent that gets a new ID keeps its memory.
+    former_ids: BTreeMap<SocketAddr, BTreeSet<AgentId>>,
+    /// The time of the first list of agents.
+    first_list: Option<Duration>,
+    /// The listed agents that have not answered. Empty after [`RETURN_TIME`].
+    expected: BTreeSet<AgentId>,
+    /// Whether the state is known to be old, and has not settled which agents are missing.
+    is_restoring: bool,
+    /// Whether the master doesn't list its agents, so that not all can be asked.
+    is_refused: bool,
+    agents: BTreeMap<SocketAddr, Asked>,
+    /// The agents that wait for their first request.
+    queued: VecDeque<SocketAddr>,
+    /// The agents whose first request has neither an answer nor timed out.
+    awaited: BTreeSet<SocketAddr>,
+    /// The agents whose requests may be due again.
+    due: BTreeSet<SocketAddr>,
+    /// The attempts of jobs that the state has yet to take over, with the hosts of their agents.
+    news: Vec<(Launch, String)>,
+    /// The ends of [`Self::attempts`].
+    ends: BTreeMap<TaskId, TaskStatus>,
+    /// The highest number in a task's ID for each workload with volumes.
+    launches: BTreeMap<String, u32>,
+    changes: BTreeSet<Changed>,
+}
+
+#[derive(Debug, Clone)]
+struct Asked {
+    agent: AgentId,
+    host: String,
+    exchange: Exchange,
+    /// [`Recalled::complete_since`], once it has answered.
+    complete_since: Option<Timestamp>,
+}
+
+impl Memories {
+    pub(crate) fn new(state: &State) -> Self {
+        let mut attempts = BTreeMap::<_, BTreeSet<_>>::new();
+        let mut former_ids = BTreeMap::<_, BTreeSet<_>>::new();
+        for job in state.jobs() {
+            for agent in job.tasks().map(|task| &task.agent) {
+                if let Some(address) = agent.daemon() {
+                    former_ids
+                        .entry(address)
+                        .or_default()
+                        .insert(agent.id.clone());
+                }
+            }
+            let running = job
+                .tasks()
+                .map(|task| (task.task_id.clone(), task.agent.id.clone()));
+            let doubtful = job.runs.active.iter().filter(|run| run.doubt.is_some());
+            for (task, agent) in running.chain(doubtful.filter_map(|run| run.previous.clone())) {
+                attempts.entry(agent).or_default().insert(task);
+            }
+        }
+        Self {
+            framework: state.framework_id.clone(),
+            after: state.doubt().map_or(state.revision, |doubt| doubt.revision),
+            attempts,
+            former_ids,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn wants_list(&self) -> bool {
+        self.framework.is_some() && self.first_list.is_none()
+    }
+
+    /// Returns whether answers are expected that may show a run to have started.
+    pub(crate) fn is_asking(&self) -> bool {
+        self.wants_list()
+            || !self.awaited.is_empty()
+            || !self.queued.is_empty()
+            || (self.is_restoring && !self.expected.is_empty())
+    }
+
+    pub(crate) fn note_doubt(&mut self, doubt: Option<&Doubt>) {
+        let is_restoring = doubt.is_some_and(|doubt| doubt.unheard.is_none());
+        if mem::replace(&mut self.is_restoring, is_restoring) != is_restoring {
+            self.changes.insert(Changed::Memories);
+        }
+    }
+
+    pub(crate) fn is_refused(&self) -> bool {
+        self.is_refused
+    }
+
+    /// Asks at an agent's address, unless that has been done under any ID. Returns whether the answer is still expected.
+    pub(crate) fn await_machine(&mut self, agent: &Agent) -> bool {
+        if agent
+            .daemon()
+            .is_some_and(|address| !self.agents.contains_key(&address))
+        {
+            self.ask(agent);
+        }
+        self.awaits(agent)
+    }
+
+    /// Returns whether the first answer from an agent's address is still expected.
+    pub(crate) fn awaits(&self, agent: &Agent) -> bool {
+        let asked = agent.daemon().and_then(|address| self.agents.get(&address));
+        asked.is_some_and(|asked| asked.exchange.status() == Status::Waiting)
+    }
+
+    /// Returns whether an agent has told all that it has launched for a state after the inherited one.
+    pub(crate) fn has_heard(&self, agent: &Agent) -> bool {
+        let complete_since = self.asked(agent).and_then(|asked| asked.complete_since);
+        complete_since.is_some_and(|since| since <= self.after)
+    }
+
+    /// Returns whether an agent is there, and is silent or remembers too little.
+    pub(crate) fn has_gap(&self, agent: &Agent) -> bool {
+        agent.has(Extension::RememberedLaunches) == Some(false)
+            || (self.asked(agent).is_some() && !self.has_heard(agent))
+    }
+
+    fn has_answered(&self, agent: &Agent) -> bool {
+        self.asked(agent)
+            .is_some_and(|asked| asked.complete_since.is_some())
+    }
+
+    fn asked(&self, agent: &Agent) -> Option<&Asked> {
+        self.agents
+            .get(&agent.daemon()?)
+            .filter(|asked| asked.agent == agent.id)
+    }
+
+    /// Returns the terminal status of an inherited attempt, as its agent remembers it.
+    pub(crate) fn end_of(&self, task: &TaskId) -> Option<&TaskStatus> {
+        self.ends.get(task)
+    }
+
+    /// Returns the highest number that a lost state has given to a task of a workload with volumes.
+    pub(crate) fn launches_of(&self, workload: &str) -> u32 {
+        self.launches.get(workload).copied().unwrap_or(0)
+    }
+
+    /// Asks the agents of a new list that have not been asked, and stops asking those that have left.
+    pub(crate) fn agents_listed(&mut self, agents: &Agents, now: Duration) {
+        let was_asking = self.is_asking();
+        let is_early = now < *self.first_list.get_or_insert(now) + RETURN_TIME;
+        // A new master lists no address for an agent that has not returned.
+        let listed = agents
+            .all()
+            .filter(|known| known.presence == Presence::Away || known.agent.daemon().is_some());
+        let listed = listed.map(|known| &*known.agent);
+        let expected =
+            listed.filter(|agent| is_early && may_answer(agent) && !self.has_answered(agent));
+        self.expected = expected.map(|agent| agent.id.clone()).collect();
+        if was_asking != self.is_asking() {
+            self.changes.insert(Changed::Memories);
+        }
+        self.is_refused = agents.list_state() == ListState::Refused;
+        for known in agents
+            .all()
+            .filter(|known| known.presence != Presence::Away)
+        {
+            self.ask(&known.agent);
+        }
+        let has_left = |asked: &Asked| {
+            agents
+                .get(&asked.agent)
+                .is_none_or(|known| known.presence == Presence::Away)
+        };
+        self.agents
+            .retain(|_, asked| asked.exchange.status() != Status::Silent || !has_left(asked));
+    }
+
+    /// Asks an agent, unless that has been done or its release can't answer.
+    pub(crate) fn ask(&mut self, agent: &Agent) {
+        if let Some(address) = agent.daemon()
+            && self.framework.is_some()
+            && !self.is_refused
+            && may_answer(agent)
+            && self.asked(agent).is_none()
+        {
+            let asked = Asked {
+                agent: agent.id.clone(),
+                host: agent.host.clone(),
+                exchange: Exchange::new(INTERVALS),
+                complete_since: None,
+            };
+            self.agents.insert(address, asked);
+            self.queued.push_back(address);
+            self.changes.insert(Changed::Memories);
+        }
+    }
+
+    /// Records an answer. `is_known` tells the attempts whose ends will come as updates of the state's own tasks.
+    pub(crate) fn record(
+        &mut self,
+        address: SocketAddr,
+        answer: Recalled,
+        is_known: impl Fn(&Launch) -> bool,
+        now: Duration,
+    ) {
+        let Some(asked) = self.agents.get_mut(&address) else {
+            return;
+        };
+        let must_poll = answer
+            .launches
+            .iter()
+            .any(|launch| launch.is_running() && !is_known(launch));
+        asked.exchange.record_answer();
+        self.expected.remove(&asked.agent);
+        asked
+            .exchange
+            .ask_at(must_poll.then_some(now + POLL_INTERVAL));
+        asked.complete_since = Some(Timestamp(answer.complete_since));
+        for launch in answer.launches {
+            if let Some(writer) = &launch.note.writer {
+                let highest = self.launches.entry(writer.workload.clone()).or_default();
+                *highest = writer.launches.max(*highest);
+            }
+            if launch.note.run.is_some() && !is_known(&launch) {
+                self.news.push((launch, asked.host.clone()));
+            } else if let Some(end) = &launch.end {
+                self.ends.insert(launch.task, end.status());
+            }
+        }
+        self.awaited.remove(&address);
+        self.due.insert(address);
+        self.changes.insert(Changed::Memories);
+    }
+
+    /// Takes the attempts that agents have told, in the order of their launches. Returns none while more are expected.
+    pub(crate) fn take_news(&mut self) -> Vec<(Launch, String)> {
+        if self.is_asking() {
+            return Vec::new();
+        }
+        self.news.sort_by_key(|(launch, _)| launch.note.revision);
+        mem::take(&mut self.news)
+    }
+
+    /// Handles the timer of an agent.
+    pub(crate) fn expire(&mut self, address: SocketAddr, now: Duration) {
+        let asked = self.agents.get_mut(&address);
+        if asked.is_some_and(|asked| asked.exchange.check_timeout(now)) {
+            self.awaited.remove(&address);
+            self.changes.insert(Changed::Memories);
+        }
+        self.due.insert(address);
+    }
+
+    /// Sends the requests that are due.
+    pub(crate) fn send(&mut self, turn: &mut Turn<'_, '_>) {
+        while self.awaited.len() < MAX_AWAITED
+            && let Some(address) = self.queued.pop_front()
+        {
+            // An agent at the same address may have answered meanwhile.
+            if (self.agents.get(&address))
+                .is_some_and(|asked| asked.exchange.status() == Status::Waiting)
+            {
+                self.awaited.insert(address);
+                self.due.insert(address);
+            }
+        }
+        for address in mem::take(&mut self.due) {
+            let Some((asked, framework)) =
+                self.agents.get_mut(&address).zip(self.framework.as_ref())
+            else {
+                continue;
+            };
+            if asked.exchange.take_due(turn.env.now) {
+                let ids = self.former_ids.get(&address).into_iter().flatten();
+                let attempts = ids
+                    .chain([&asked.agent])
+                    .filter_map(|id| self.attempts.get(id));
+                let request = Recall {
+                    framework: framework.clone(),
+                    after: self.after.0,
+                    tasks: attempts.flatten().cloned().collect(),
+                };
+                turn.effects.push(Effect::Recall(address, request));
+            }
+            turn.wake_at(Timer::Recall(address), asked.exchange.next_time());
+        }
+    }
+
+    pub(crate) fn take_changes(&mut self) -> BTreeSet<Changed> {
+        mem::take(&mut self.changes)
+    }
+}
+
+/// Returns `false` for an agent whose release remembers no launches.
+fn may_answer(agent: &Agent) -> bool {
+    agent.has(Extension::RememberedLaunches) != Some(false)
+}
