@@ -327,6 +327,8 @@ tests:
       - {series: 'mesos_scheduler_services_with_port_faults{instance="a"}', values: 0x50 2x10}
       - {series: 'mesos_scheduler_job_failing{name="backup"}', values: 0x58 1x2}
       - {series: 'mesos_scheduler_job_failing{name="ok"}', values: 1x30 0x30}
+      - {series: 'mesos_scheduler_unknown_tasks_and_volumes{cluster="a"}', values: 2x60}
+      - {series: 'mesos_scheduler_unknown_tasks_and_volumes{cluster="ok"}', values: 0x55 2x5}
       - {series: 'mesos_scheduler_workloads_without_metrics{instance="a"}', values: 1x60}
       - {series: 'mesos_scheduler_workloads_without_metrics{instance="ok"}', values: 0x60}
     alert_rule_test:
@@ -363,8 +365,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, name: "backup"}
             exp_annotations:
-              summary: "The job backup has failed, or was skipped."
+              summary: "The job backup has failed, or a run was skipped or is in doubt."
               description: "`mesos why backup` explains it, and `mesos trigger` runs it again."
+      - alertname: MesosUnknownTasksOrVolumes
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: "a"}
+            exp_annotations:
+              summary: "The restored state doesn't know some tasks or volumes."
+              description: "`mesos state unknown` lists them, and says what to do."
       - alertname: MesosWorkloadsWithoutMetrics
         eval_time: 1h
         exp_alerts:

@@ -190,7 +190,7 @@ groups:
         expr: max by (cluster, name) (mesos_scheduler_job_failing) == 1
         labels: {severity: critical}
         annotations:
-          summary: "The job {{ $labels.name }} has failed, or was skipped."
+          summary: "The job {{ $labels.name }} has failed, or a run was skipped or is in doubt."
           description: "`mesos why {{ $labels.name }}` explains it, and `mesos trigger` runs it again."
       # While no scheduler leads, the series is absent, and its last value counts.
       - alert: MesosJobOverdue
@@ -207,6 +207,13 @@ groups:
         annotations:
           summary: "The job {{ $labels.name }} should have started more than an hour ago."
           description: "It finds no agent, its previous run hangs, or no scheduler leads. See `mesos status`."
+      - alert: MesosUnknownTasksOrVolumes
+        expr: max by (cluster) (mesos_scheduler_unknown_tasks_and_volumes) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The restored state doesn't know some tasks or volumes."
+          description: "`mesos state unknown` lists them, and says what to do."
       - alert: MesosWorkloadsWithoutMetrics
         expr: mesos_scheduler_workloads_without_metrics > 0
         labels: {severity: warning}

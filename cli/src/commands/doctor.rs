@@ -131,6 +131,14 @@ async fn findings(mut facts: Facts, views: &Views) -> Vec<Finding> {
     let outages = contact::examine(suspects::of(&facts, views)).await;
     facts.distrust(&outages);
     let mut findings = outages::findings(&outages);
+    if findings.is_empty() {
+        findings.push(Finding {
+            check: "outages",
+            level: Level::Ok,
+            text: "none found".to_owned(),
+            advice: String::new(),
+        });
+    }
     findings.extend(checks::all(&facts));
     findings.extend(machines::without_majority(views));
     if let Some(listing) = views.best().filter(|it| !it.is_from_minority) {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use client::cluster::{Cluster, ClusterError};
 use futures_util::future::join_all;
 use scheduler_batch::api::{BatchStatus, Wait};
+use scheduler_core::state::Restored;
 use scheduler_formats::status::Status;
 use tokio::time::timeout;
 
@@ -24,6 +25,8 @@ pub(crate) struct Survey {
     pub(crate) idle_batches: Vec<BatchStatus>,
     /// The warnings about teams that have nearly used up their disk space.
     pub(crate) full_teams: BTreeSet<String>,
+    /// The tasks and volumes that a restored state doesn't know. Only operators get them.
+    pub(crate) unknown: BTreeSet<String>,
     /// The reason for each scheduler that has not listed them.
     pub(crate) errors: Vec<String>,
 }
@@ -36,10 +39,11 @@ impl Survey {
             .iter()
             .map(|it| it.get::<Vec<Status>>("workloads"));
         let tables = schedulers.iter().map(teams::read);
-        let (answers, (idle_batches, has_all_batches), tables) = tokio::join!(
+        let (answers, (idle_batches, has_all_batches), tables, unknown) = tokio::join!(
             join_all(requests.map(|it| timeout(RESPONSE_TIMEOUT, it))),
             idle_batches(&schedulers),
-            join_all(tables.map(|it| timeout(RESPONSE_TIMEOUT, it)))
+            join_all(tables.map(|it| timeout(RESPONSE_TIMEOUT, it))),
+            unknown(&schedulers)
         );
         // The scheduler that the user has named is asked twice, once without credentials.
         let (mut workloads, mut errors) = (BTreeMap::new(), Vec::new());
@@ -64,9 +68,23 @@ impl Survey {
             workloads,
             idle_batches,
             full_teams: tables.flat_map(teams::warnings).collect(),
+            unknown,
             errors,
         })
     }
+}
+
+async fn unknown(schedulers: &[Scheduler<'_>]) -> BTreeSet<String> {
+    let requests = schedulers
+        .iter()
+        .map(|scheduler| scheduler.get::<Restored>("unknown"));
+    let answers = join_all(requests.map(|request| timeout(RESPONSE_TIMEOUT, request))).await;
+    let mut names = BTreeSet::new();
+    for restored in answers.into_iter().flatten().flatten() {
+        names.extend(restored.tasks.keys().map(|id| format!("task {id}")));
+        names.extend(restored.volumes.keys().map(|id| format!("volume {id}")));
+    }
+    names
 }
 
 /// Returns the oldest waiting batch of each team in which no command runs, and whether all schedulers answered in time.

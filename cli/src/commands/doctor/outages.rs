@@ -167,6 +167,10 @@ impl Outage {
             Cause::Firewall if settings::selected().is_some() => "Open that port, as docs/operate/firewalls.md says. If only port 5055 should be open to you, run `mesos login --via=ADDRESS`.".to_owned(),
             Cause::Firewall => "Open that port, as docs/operate/firewalls.md says. Or correct its --ip and --advertise_ip.".to_owned(),
             Cause::Left => "Wait until its services run again: they follow their volumes to a new address.".to_owned(),
+            Cause::Stopped if self.suspect.is_unjoined => format!(
+                "It has not reported to these servers. If it is new, or the cluster was restored, run `mesos join` there \
+                 with a token from `mesos tokens add`. Otherwise run `systemctl start {unit}` there."
+            ),
             Cause::Stopped => format!(
                 "Run `systemctl start {unit}` there. If it ends again, `journalctl -u {unit}` says why. If it was \
                  running, a firewall rejects the connection."
@@ -253,6 +257,7 @@ mod tests {
             symptom,
             level: Level::Fail,
             is_machine_heard: false,
+            is_unjoined: false,
         };
         Outage::of(
             suspect,

@@ -28,6 +28,8 @@ pub(super) struct Suspect {
     pub(super) level: Level,
     /// Whether the servers are known to have heard its machine since the outage began.
     pub(super) is_machine_heard: bool,
+    /// Whether the roster has no report of its machine, as after a restore or before `mesos join`.
+    pub(super) is_unjoined: bool,
 }
 
 /// The reason why a daemon is a suspect.
@@ -59,6 +61,21 @@ impl Suspect {
             symptom,
             level,
             is_machine_heard: false,
+            is_unjoined: false,
+        }
+    }
+
+    fn with_roster(self, views: &Views) -> Self {
+        let mut machines = views
+            .best()
+            .into_iter()
+            .flat_map(|listing| &listing.machines);
+        let is_unjoined = machines.any(|machine| {
+            machine.state == MachineState::Unknown && machine.address.to_string() == self.host()
+        });
+        Self {
+            is_unjoined,
+            ..self
         }
     }
 
@@ -78,6 +95,7 @@ pub(super) fn of(facts: &Facts, views: &Views) -> Vec<Suspect> {
         .chain(zookeepers(facts))
         .chain(silent)
         .chain(lost)
+        .map(|suspect| suspect.with_roster(views))
         .collect()
 }
 
@@ -106,7 +124,8 @@ pub(super) fn without_master(views: &Views, locator: &str) -> Vec<Suspect> {
         let addresses = servers.iter().map(move |it| format!("{it}:{port}"));
         addresses.map(move |it| Suspect::new(service, it, Symptom::NoLeader, Level::Fail))
     });
-    membership(views, Level::Fail).chain(all).collect()
+    let all = membership(views, Level::Fail).chain(all);
+    all.map(|suspect| suspect.with_roster(views)).collect()
 }
 
 fn silent_daemon(daemon: &Daemon) -> Option<Suspect> {

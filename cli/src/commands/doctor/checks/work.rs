@@ -42,7 +42,7 @@ pub(super) fn services(facts: &Facts) -> Vec<Finding> {
     for status in &facts.survey.workloads {
         starved.extend(status.is_starved.then(|| (status, status.summary.clone())));
         cut_off.extend(status.network_fault.clone().map(|fault| (status, fault)));
-        if status.is_job && status.trigger.is_some() && status.is_troubled && !status.is_starved {
+        if status.is_job && status.batch.is_none() && status.is_troubled && !status.is_starved {
             failed_jobs.push((status, status.summary.clone()));
         }
         let Some(it) = status.availability else {
@@ -86,7 +86,12 @@ pub(super) fn services(facts: &Facts) -> Vec<Finding> {
     report(Level::Fail, "No instance is available", &down, why);
     report(Level::Fail, "A published port may not work", &closed, why);
     report(Level::Fail, "A private network may not work", &cut_off, why);
-    report(Level::Warn, "A scheduled job fails", &failed_jobs, why);
+    report(
+        Level::Warn,
+        "A job fails, or its run is held or overdue",
+        &failed_jobs,
+        why,
+    );
     report(Level::Warn, "Instances keep ending", &crashing, why);
     report(Level::Warn, "Short of instances", &short, why);
     report(Level::Warn, "Waiting for room", &starved, why);
@@ -99,6 +104,9 @@ pub(super) fn services(facts: &Facts) -> Vec<Finding> {
     let advice =
         "They fail together. Once another agent has room, `mesos restart NAME` spreads them.";
     report(Level::Warn, "All instances on one host", &crowded, advice);
+    let unknown: Vec<_> = facts.survey.unknown.iter().cloned().collect();
+    let advice = "`mesos state unknown` says what to do.";
+    check.report(Level::Warn, "Unknown since a restore", &unknown, advice);
     let advice = "Run it again when `mesos status` works.";
     check.report(Level::Warn, "Not checked", &facts.survey.errors, advice);
     check.report(
