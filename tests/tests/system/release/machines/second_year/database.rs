@@ -25,7 +25,7 @@ pub(super) fn install(machine: &Machine) {
 }
 
 /// Deploys the manual's service with a published port, and creates its table.
-pub(super) fn deploy_on_a_server(machines: &Machines) {
+pub(super) fn deploy_on_a_server(machines: &Machines, servers: &[u8]) {
     let laptop = &machines[LAPTOP];
     let page = fs::read_to_string(repository().join("docs/run/databases.md")).unwrap();
     let (_, definitions) = page.split_once("```yaml\n").unwrap();
@@ -37,7 +37,7 @@ pub(super) fn deploy_on_a_server(machines: &Machines) {
         openssl rand -hex 16 | tr -d '\\n' | tee password | mesos secret set shop/password
         mesos deactivate 10.0.0.{AGENT}"
     ));
-    for number in SERVERS {
+    for &number in servers {
         machines[number].wait_until("id team-shop");
     }
     laptop.run(&format!(

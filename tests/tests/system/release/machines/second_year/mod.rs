@@ -4,6 +4,7 @@
 
 mod access;
 mod database;
+mod growth;
 mod outages;
 mod recoveries;
 mod replacements;
@@ -45,7 +46,7 @@ fn no_confirmed_write_is_lost() {
     let mut machines = machines(LAPTOP);
     Guide::read(INSTALLING).follow("Three servers", &machines);
     (1..=LAPTOP).for_each(|number| database::install(&machines[number]));
-    database::deploy_on_a_server(&machines);
+    database::deploy_on_a_server(&machines, &SERVERS);
     let _writer = database::start_writer(&machines[LAPTOP]);
     for (name, event) in EVENTS {
         eprintln!("{:.0?}: {name}", start.elapsed());
