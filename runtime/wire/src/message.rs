@@ -1,8 +1,11 @@
 //! Messages: Rust types with a wire name and three codecs.
 
-use serde::Serialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::{Deserialize as _, Serialize};
 use thiserror::Error;
+
+/// Maximum nesting of a MessagePack value. Decoding is recursive, and a full stack would end the process.
+pub const MAX_DEPTH: usize = 200;
 
 /// The encoding of a message, named by `Content-Type`. Protobuf if the header is absent, as in
 /// libprocess.
@@ -141,9 +144,7 @@ pub fn decode_serde<M: Message + DeserializeOwned>(
     body: &[u8],
 ) -> Result<M, DecodeError> {
     match codec {
-        Codec::MessagePack => {
-            rmp_serde::from_slice(body).map_err(|error| DecodeError::Malformed(error.to_string()))
-        }
+        Codec::MessagePack => decode_message_pack(body),
         Codec::Json => {
             serde_json::from_slice(body).map_err(|error| DecodeError::Malformed(error.to_string()))
         }
@@ -151,6 +152,28 @@ pub fn decode_serde<M: Message + DeserializeOwned>(
             name: M::NAME,
             codec,
         }),
+    }
+}
+
+/// Decodes a serde value from MessagePack, unless it is deeper than [`MAX_DEPTH`].
+pub fn decode_message_pack<T: DeserializeOwned>(body: &[u8]) -> Result<T, DecodeError> {
+    check_depth(body)?;
+    rmp_serde::from_slice(body).map_err(|error| DecodeError::Malformed(error.to_string()))
+}
+
+/// Reads a body without its type. With the type, the decoder's own limit would leave out enums.
+fn check_depth(body: &[u8]) -> Result<(), DecodeError> {
+    // Each level takes at least a byte.
+    if body.len() <= MAX_DEPTH {
+        return Ok(());
+    }
+    let mut decoder = rmp_serde::Deserializer::from_read_ref(body);
+    decoder.set_max_depth(MAX_DEPTH + 1);
+    match IgnoredAny::deserialize(&mut decoder) {
+        Err(rmp_serde::decode::Error::DepthLimitExceeded) => Err(DecodeError::Malformed(format!(
+            "the value has more than {MAX_DEPTH} levels of lists, maps, structs and variants. Send it in a flat form"
+        ))),
+        _ => Ok(()),
     }
 }
 
@@ -223,6 +246,24 @@ mod tests {
             Ping::decode(Codec::Protobuf, b""),
             Err(DecodeError::Unsupported { .. })
         ));
+    }
+
+    #[derive(Debug, serde::Deserialize)]
+    enum Chain {
+        End,
+        Link(#[expect(dead_code, reason = "only its depth matters")] Box<Chain>),
+    }
+
+    #[test]
+    fn a_value_beyond_the_maximum_depth_is_refused() {
+        let decode = |depth: usize| {
+            let body = [b"\x81\xa4Link".repeat(depth), b"\xa3End".to_vec()].concat();
+            decode_message_pack::<Chain>(&body).map_err(|error| error.to_string())
+        };
+        decode(MAX_DEPTH).unwrap();
+        for depth in [MAX_DEPTH + 1, 100_000] {
+            assert!(decode(depth).unwrap_err().contains("more than 200 levels"));
+        }
     }
 
     #[test]

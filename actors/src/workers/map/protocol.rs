@@ -1,6 +1,7 @@
 //! The messages between a map's coordinator and its workers. Both are the same program, so they need no versions.
 
 use runtime::Request;
+use runtime_core::message::decode_message_pack;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -33,7 +34,7 @@ impl Encoded {
     }
 
     pub(super) fn decode<T: DeserializeOwned>(&self, name: &str) -> Result<T, String> {
-        rmp_serde::from_slice(&self.0)
+        decode_message_pack(&self.0)
             .map_err(|error| format!("the {name} can't be decoded: {error}"))
     }
 }
