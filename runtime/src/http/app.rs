@@ -19,7 +19,7 @@ use actix_web::dev::AppConfig;
 use actix_web::http::{StatusCode, Version};
 use actix_web::{HttpRequest, HttpResponse, web};
 use bytes::BytesMut;
-use runtime_core::libprocess::{Incoming, Peer};
+use runtime_core::libprocess::{Incoming, parse_sender};
 use runtime_core::{ActorId, Codec, percent};
 use tokio::io::AsyncReadExt as _;
 use tokio::sync::oneshot;
@@ -280,7 +280,7 @@ async fn message(node: &Node, request: &Request, exchange: &Exchange) -> Option<
         Ok(id) => ActorId::from(id.as_ref()),
         Err(error) => return Some(Response::text(400, error.to_string())),
     };
-    let from = match from.parse::<Peer>() {
+    let from = match parse_sender(from) {
         Ok(from) => from,
         Err(error) => return Some(Response::text(400, error.to_string())),
     };

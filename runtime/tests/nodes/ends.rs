@@ -395,3 +395,17 @@ async fn a_timer_has_no_peer() {
     assert_eq!(peers.recv().await, Some(Some([127, 0, 0, 1].into())));
     assert_eq!(peers.recv().await, Some(None));
 }
+
+#[tokio::test]
+async fn a_link_to_another_node_ends_whatever_the_name_of_its_actor() {
+    let (here, there) = (node().await, node().await);
+    let (linker, mut seen) = spawn(&here, "længer");
+    for name in ["blåbær", " a b ", "50%", "%C3%A5", "%25", "a/b?c#d@e\r\n"] {
+        let (worker, _) = spawn(&there, name);
+        link(&linker, worker.pid()).await;
+        let response = here.ask(worker.pid(), Order::RespondAndStop, TIMEOUT).await;
+        assert_eq!(response, Ok(Order::RespondAndStop));
+        let exit = tokio::time::timeout(TIMEOUT, seen.recv()).await;
+        assert_eq!(exit, Ok(Some(Seen::Exit(ExitReason::Stopped))), "{name}");
+    }
+}

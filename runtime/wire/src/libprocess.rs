@@ -6,6 +6,7 @@ mod handshake;
 mod peer;
 mod reader;
 mod response;
+mod sender;
 
 pub use encode::{encode, encode_short, encode_traced};
 pub use handshake::{FirstResponse, Handshake, Proof, SWITCHED};
@@ -14,3 +15,4 @@ pub use reader::{
     Incoming, MessageReader, Received, Refusal, TLS_HANDSHAKE, is_message, peek_receiver,
 };
 pub use response::{ACCEPTED, write_response};
+pub use sender::parse_sender;

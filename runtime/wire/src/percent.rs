@@ -57,11 +57,16 @@ const RESERVED: &[u8] = b"$&+,/:;=?@ \"<>#%{}|\\^~[]`";
 pub(crate) fn encode_if(text: &str, unsafe_byte: impl Fn(u8) -> bool, out: &mut Vec<u8>) {
     for byte in text.bytes() {
         if unsafe_byte(byte) {
-            out.extend_from_slice(&[b'%', upper_hex(byte >> 4), upper_hex(byte & 0xf)]);
+            encode_byte(byte, out);
         } else {
             out.push(byte);
         }
     }
+}
+
+/// Appends the escape of a byte.
+pub(crate) fn encode_byte(byte: u8, out: &mut Vec<u8>) {
+    out.extend_from_slice(&[b'%', upper_hex(byte >> 4), upper_hex(byte & 0xf)]);
 }
 
 fn upper_hex(digit: u8) -> u8 {

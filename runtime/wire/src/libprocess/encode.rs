@@ -3,6 +3,7 @@
 use std::io::Write as _;
 use std::net::SocketAddr;
 
+use super::sender;
 use crate::percent::encode_if;
 use crate::{Codec, Pid};
 
@@ -98,7 +99,7 @@ fn write_header(name: &str, value: &str, out: &mut Vec<u8>) {
 }
 
 fn write_sender(from: &Pid, out: &mut Vec<u8>) {
-    encode_if(from.id.as_str(), breaks_header, out);
+    sender::write_id(&from.id, out);
     out.push(b'@');
     write_address(from.address, out);
 }
@@ -121,11 +122,7 @@ fn breaks_path_segment(byte: u8) -> bool {
 }
 
 fn breaks_path(byte: u8) -> bool {
-    breaks_header(byte) || matches!(byte, b' ' | b'?' | b'#')
-}
-
-fn breaks_header(byte: u8) -> bool {
-    !matches!(byte, b' '..=b'~')
+    !byte.is_ascii_graphic() || matches!(byte, b'?' | b'#')
 }
 
 #[cfg(test)]

@@ -238,7 +238,7 @@ fn read_head(head: &Head<'_>) -> Result<Incoming, Refusal> {
     Ok(Incoming {
         to: ActorId::new(percent::decode(id)?),
         name: name.to_owned(),
-        from: from.parse()?,
+        from: super::parse_sender(from)?,
         codec: codec.unwrap_or(Codec::Protobuf),
         traceparent: head.traceparent.map(Box::from),
         body: Bytes::new(),
