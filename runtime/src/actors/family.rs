@@ -1,6 +1,5 @@
 //! Families: the actors that a supervised actor has spawned, which end whenever it does.
 
-use std::cell::OnceCell;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, Weak};
 
@@ -10,12 +9,7 @@ use crate::actors::links::ExitReason;
 use crate::actors::mailbox::Mailbox;
 use crate::machine::sync::lock;
 
-thread_local! {
-    /// The other actors on a thread that was started for one actor. They end before the thread does.
-    static GUESTS: OnceCell<Arc<Family>> = const { OnceCell::new() };
-}
-
-/// The descendants of a supervised actor, or the guests on an actor's own thread. That actor is the family's head.
+/// The descendants of a supervised actor, which is the family's head.
 pub(crate) struct Family {
     members: Mutex<Vec<Weak<Mailbox>>>,
     /// The family to which the head belongs, with all of these members.
@@ -34,18 +28,6 @@ impl Family {
             head_ended: SetOnce::new(),
             is_given_up: AtomicBool::new(false),
         })
-    }
-
-    /// Adds an actor that runs on this thread to the thread's guests, if it belongs to another actor.
-    pub(crate) fn add_guest(mailbox: &Arc<Mailbox>) {
-        if let Some(guests) = Self::guests() {
-            guests.add(mailbox);
-        }
-    }
-
-    /// Returns the guests of this thread, if it belongs to an actor.
-    pub(crate) fn guests() -> Option<Arc<Self>> {
-        GUESTS.try_with(|it| it.get().cloned()).ok().flatten()
     }
 
     fn add(&self, mailbox: &Arc<Mailbox>) {
@@ -121,12 +103,6 @@ impl Ownership {
             Self::Free => None,
             Self::Member(family) | Self::Head(family) => Some(Arc::clone(family)),
         }
-    }
-
-    /// Makes this thread the actor's own. The guests of a supervised actor also end before it starts again.
-    pub(crate) fn claim_thread(&self) {
-        let outer = self.family().filter(|_| matches!(self, Self::Head(_)));
-        GUESTS.with(|it| _ = it.get_or_init(|| Family::new(outer)));
     }
 
     /// Adds the actor to the families of its supervised ancestors.

@@ -6,15 +6,16 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use actix::dev::channel::channel;
-use actix::{ActorContext as _, Addr, Arbiter};
+use actix::{ActorContext as _, Addr, AsyncContext as _};
 use runtime_core::ActorId;
 use tracing::{debug, error, warn};
 
 use crate::actors::actor::{Actor, Declaration};
 use crate::actors::context::{Call, Context, Core};
-use crate::actors::family::{Family, Ownership};
+use crate::actors::family::Ownership;
 use crate::actors::handle::Handle;
 use crate::actors::hooks::{Handling, Mark, mark};
+use crate::actors::lease::ThreadLease;
 use crate::actors::links::ExitReason;
 use crate::actors::mailbox::{Body, Event, Mailbox};
 use crate::actors::node::{Node, Placement, SpawnError};
@@ -25,6 +26,8 @@ use crate::actors::request::NoResponse;
 const ACTIX_CAPACITY: usize = 0;
 /// Number of events after which the actor is flushed even if more wait.
 const FLUSH_EVENTS: usize = 256;
+/// Time in handlers after which the actor lets the thread's sockets, timers and other actors run.
+const TURN_TIME: Duration = Duration::from_millis(2);
 /// Time from which a handler counts as slow.
 const SLOW_HANDLER_TIME: Duration = Duration::from_millis(100);
 /// Time from which a slow handler is worth a warning. Shorter delays are usual on a busy machine.
@@ -67,13 +70,19 @@ impl Node {
         self.register(&mailbox)?;
         let handle = Handle::new(Arc::clone(&mailbox));
         let core = Core::new(mailbox, self.clone(), ownership);
-        let host = Host::new(actor, declaration, core, owns_thread);
-        host.join_families(&handle.mailbox);
+        core.ownership.join(&handle.mailbox);
+        let mut host = Host::new(actor, declaration, core);
+        host.lease = ThreadLease::current().filter(|_| !owns_thread);
         if self.is_shutting_down() {
             // Dropping the host ends the actor.
             return Ok(handle);
         }
-        let start = move || _ = actix::Context::with_receiver(receiver).run(host);
+        let start = move || {
+            if owns_thread {
+                host.lease = Some(ThreadLease::begin());
+            }
+            actix::Context::with_receiver(receiver).run(host);
+        };
         if owns_thread {
             self.run_on_thread(start);
         } else {
@@ -93,8 +102,10 @@ struct Host<A: Actor> {
     held: VecDeque<Event>,
     /// Whether an [`Event::Resume`] is on its way.
     is_resuming: bool,
-    /// Whether the thread ends with the actor.
-    owns_thread: bool,
+    /// Set on a thread that was started for this actor or another.
+    lease: Option<Arc<ThreadLease>>,
+    /// Time in handlers since the actor last let others run.
+    turn: Duration,
     /// Events since the last flush.
     unflushed: usize,
     /// The last traced event since then. Effects of the flush belong to it.
@@ -106,9 +117,10 @@ struct Host<A: Actor> {
 }
 
 impl<A: Actor> Host<A> {
-    fn new(actor: A, declaration: Declaration<A>, core: Core<A>, owns_thread: bool) -> Self {
+    fn new(actor: A, declaration: Declaration<A>, core: Core<A>) -> Self {
         Self {
-            owns_thread,
+            lease: None,
+            turn: Duration::ZERO,
             actor: Some(actor),
             core,
             declaration,
@@ -118,14 +130,6 @@ impl<A: Actor> Host<A> {
             mark: None,
             warned: None,
             reason: ExitReason::Stopped,
-        }
-    }
-
-    /// Registers a mailbox of this host with the actors that end it.
-    fn join_families(&self, mailbox: &Arc<Mailbox>) {
-        self.core.ownership.join(mailbox);
-        if !self.owns_thread {
-            Family::add_guest(mailbox);
         }
     }
 
@@ -157,9 +161,11 @@ impl<A: Actor> Host<A> {
     fn receive(&mut self, event: Event) -> bool {
         match event {
             Event::Terminate => true,
-            Event::Restart(Ok(actor)) => {
-                self.actor = actor.downcast().ok().map(|actor| *actor);
-                self.initialize()
+            Event::Restart(Ok(build)) => {
+                self.actor = build()
+                    .and_then(|actor| actor.downcast().ok())
+                    .map(|actor| *actor);
+                self.actor.is_some() && self.initialize()
             }
             Event::Restart(Err(reason)) => {
                 self.reason = reason;
@@ -252,9 +258,10 @@ impl<A: Actor> Host<A> {
         self.core.notes = None;
     }
 
-    /// Counts and logs a handler that was slow.
+    /// Adds a handler's time to the turn. Counts and logs one that was slow.
     fn check_time(&mut self, kind: Kind, event: &str, started: Instant, ended: Instant) {
         let took = ended - started;
+        self.turn += took;
         if took < SLOW_HANDLER_TIME {
             return;
         }
@@ -283,8 +290,14 @@ impl<A: Actor> Host<A> {
             !self.await_restart()
         });
         if ends {
-            actix.stop();
-        } else if !self.held.is_empty() && !self.is_holding() && !self.is_resuming {
+            return actix.stop();
+        }
+        // actix's own yield wakes its task at once, so tokio would poll no socket or timer. Simulated handlers take no time.
+        if self.turn >= TURN_TIME && self.core.node.platform().has_threads() {
+            self.turn = Duration::ZERO;
+            actix.wait(actix::fut::wrap_future(tokio::task::yield_now()));
+        }
+        if !self.held.is_empty() && !self.is_holding() && !self.is_resuming {
             // One event for each turn, so that actix lets the other tasks of the thread run.
             self.is_resuming = true;
             self.core.mailbox.signal(Event::Resume);
@@ -306,7 +319,7 @@ impl<A: Actor> Host<A> {
             let notice = NoResponse(Some(self.reason.clone()));
             node.send(&successor.pid, &asker, notice);
         }
-        self.join_families(&successor);
+        ownership.join(&successor);
         self.end_actor();
         self.core = Core::new(successor, node, ownership);
         self.held.retain(Event::outlives_restart);
@@ -383,19 +396,7 @@ impl<A: Actor> actix::Actor for Host<A> {
     type Context = actix::Context<Self>;
 
     fn started(&mut self, actix: &mut Self::Context) {
-        if self.owns_thread {
-            self.core.ownership.claim_thread();
-        }
         self.guard(actix, Self::initialize);
-    }
-
-    fn stopped(&mut self, _: &mut Self::Context) {
-        if let Some(guests) = Family::guests().filter(|_| self.owns_thread) {
-            Arbiter::current().spawn(async move {
-                guests.end_members().await;
-                Arbiter::current().stop();
-            });
-        }
     }
 }
 

@@ -59,9 +59,12 @@ pub(crate) enum Event {
     Terminate,
     /// A [signal](Mailbox::signal) to handle the first of the events that were held.
     Resume,
-    /// A supervisor's [signal](Mailbox::signal) after a panic: the new actor, or the reason to give up.
-    Restart(Result<Box<dyn Any + Send>, ExitReason>),
+    /// A supervisor's [signal](Mailbox::signal) after a panic: the means to build the new actor, or the reason to give up.
+    Restart(Result<Build, ExitReason>),
 }
+
+/// Builds an actor on its own thread. Returns `None` after a panic, of which it has told the supervisor.
+pub(crate) type Build = Box<dyn FnOnce() -> Option<Box<dyn Any + Send>> + Send>;
 
 impl Event {
     /// Returns whether the event is addressed to the actor's name, and not to one of its starts.

@@ -13,6 +13,7 @@ mod family;
 pub(crate) mod filter;
 pub(crate) mod handle;
 pub(crate) mod hooks;
+mod lease;
 pub(crate) mod links;
 pub(crate) mod mailbox;
 pub(crate) mod node;

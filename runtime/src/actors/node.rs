@@ -50,8 +50,8 @@ pub enum Placement {
     /// The current thread, inside [`run`] or an actor. Elsewhere, as in `#[tokio::main]`, the node's own thread.
     #[default]
     Here,
-    /// A new thread, for busy actors. Actors that are placed [`Here`](Self::Here) on it end with this one. In a
-    /// simulation, the current thread.
+    /// A new thread, for busy actors. It runs until the actors that are placed [`Here`](Self::Here) on it have ended, too.
+    /// In a simulation, the current thread.
     OwnThread,
 }
 

@@ -2,8 +2,8 @@
 
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use runtime_core::units::DurationText;
@@ -16,8 +16,9 @@ use crate::actors::context::{Context, Timer};
 use crate::actors::family::{Family, Ownership};
 use crate::actors::handle::Handle;
 use crate::actors::links::ExitReason;
-use crate::actors::mailbox::Event;
+use crate::actors::mailbox::{Build, Event};
 use crate::actors::node::{Node, Placement, SpawnError};
+use crate::machine::sync::lock;
 
 /// The rules by which a supervisor restarts its actor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -100,7 +101,7 @@ impl Node {
     /// Links to the actor end with each panic, and so do the requests that it had begun.
     ///
     /// An actor that has stopped is not restarted, even if it panics afterwards, and its supervisor ends with it. A
-    /// supervisor that has given up stays on the page of the actors.
+    /// supervisor that has given up stays on the page of the actors, until the name is supervised again.
     ///
     /// ```
     /// use std::time::Duration;
@@ -183,12 +184,15 @@ struct Parent {
     tell_given_up: Box<dyn FnOnce(Pid, ExitReason) + Send>,
 }
 
+type Create<A> = Box<dyn FnMut() -> A + Send>;
+
 struct Supervisor<A: Actor> {
     parent: Option<Parent>,
     /// The actor's present start, or the next one after a panic.
     child: Handle<A>,
     family: Arc<Family>,
-    create: Box<dyn FnMut() -> A + Send>,
+    /// Shared with the actor's thread, on which restarts call it.
+    create: Arc<Mutex<Create<A>>>,
     restarts: Restarts,
     /// Number of restarts in a row.
     count: u32,
@@ -229,12 +233,18 @@ impl<A: Actor> Supervisor<A> {
         let own_id = ActorId::new(format!("{id}-supervisor"));
         let head = Ownership::Head(Arc::clone(&family));
         let child = node.spawn_owned(id, create(), placement, head)?;
+        // The actor's name was free, so a supervisor of that name has nothing left to do.
+        let former = node.find(own_id.as_str());
+        if let Some(former) = former.filter(|mailbox| mailbox.declared.kind == Self::KIND) {
+            node.forget(&former);
+            former.terminate();
+        }
         let address = child.address();
         let supervisor = Self {
             parent,
             child,
             family: Arc::clone(&family),
-            create: Box::new(create),
+            create: Arc::new(Mutex::new(Box::new(create))),
             restarts,
             count: 0,
             recovery: None,
@@ -263,9 +273,7 @@ impl<A: Actor> Supervisor<A> {
         };
         self.child = Handle::new(successor);
         self.watch(context);
-        if let Some(timer) = self.recovery.take() {
-            context.cancel(timer);
-        }
+        self.cancel_recovery(context);
         let family = Arc::clone(&self.family);
         let children = async move { family.end_members().await };
         context.run_as("end of children", children, |supervisor, (), context| {
@@ -306,12 +314,28 @@ impl<A: Actor> Supervisor<A> {
     }
 
     fn restart(&mut self, context: &mut Context<'_, Self>) {
-        match catch_unwind(AssertUnwindSafe(&mut self.create)) {
-            Ok(actor) => {
-                (self.child.mailbox).signal(Event::Restart(Ok(Box::new(actor))));
-                self.recovery = Some(context.after(self.restarts.forget_after, Self::forget));
+        let (create, me) = (Arc::clone(&self.create), context.handle());
+        let build: Build = Box::new(move || {
+            let mut create = lock(&create);
+            match catch_unwind(AssertUnwindSafe(&mut *create)) {
+                Ok(actor) => Some(Box::new(actor)),
+                Err(panic) => {
+                    let reason = ExitReason::of_panic(&*panic);
+                    me.call_as("failed restart", |supervisor, context| {
+                        supervisor.cancel_recovery(context);
+                        supervisor.plan_restart(reason, context);
+                    });
+                    None
+                }
             }
-            Err(panic) => self.plan_restart(ExitReason::of_panic(&*panic), context),
+        });
+        self.child.mailbox.signal(Event::Restart(Ok(build)));
+        self.recovery = Some(context.after(self.restarts.forget_after, Self::forget));
+    }
+
+    fn cancel_recovery(&mut self, context: &mut Context<'_, Self>) {
+        if let Some(timer) = self.recovery.take() {
+            context.cancel(timer);
         }
     }
 

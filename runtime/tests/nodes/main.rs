@@ -21,4 +21,5 @@ mod responses;
 mod simulated;
 mod slow;
 mod small;
+mod threads;
 mod two_way;

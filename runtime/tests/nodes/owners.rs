@@ -161,6 +161,29 @@ async fn a_supervisor_that_gives_up_tells_its_parent() {
     assert_eq!(next(&mut log, 2).await, lines);
 }
 
+#[tokio::test]
+async fn a_parent_starts_a_child_again_after_its_supervisor_has_given_up() {
+    let (node, (sender, mut log)) = (Node::offline(World::Real), mpsc::unbounded_channel());
+    let top = node
+        .spawn("top", parent(&sender, 0)(), Placement::Here)
+        .unwrap();
+    assert_eq!(next(&mut log, 1).await, ["start top"]);
+    for _ in 0..3 {
+        let create = parent(&mpsc::unbounded_channel().0, 0);
+        let started = top.ask(|_, context| {
+            let child = context.supervise(
+                "child",
+                create,
+                Placement::Here,
+                restarts(Duration::ZERO, 0),
+            );
+            child.map(|child| context.send(child.pid(), Order::Panic))
+        });
+        started.await.unwrap().unwrap();
+        assert_eq!(next(&mut log, 1).await, ["child has panicked: as ordered"]);
+    }
+}
+
 /// Stops at its start, and panics in `finalize`.
 struct Quitter;
 
