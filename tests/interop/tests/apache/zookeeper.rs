@@ -5,6 +5,7 @@ use std::process::Command;
 
 use interop::{Agents, Driver, Master, Mesos, command_task};
 use serde_json::{Value, json};
+use tests::cluster::wait_for_metric;
 use tests::gated::Gated;
 use tests::http;
 use tests::masters::{Masters, start_agent};
@@ -133,14 +134,19 @@ fn a_cluster_moves_from_apache_mesos_to_our_masters_and_back() {
     ours.wait_for_line("Re-registered with master");
     assert_eq!(http::get(leader, "/weights").json(), weights);
     launch(&mut driver, "after");
+    // A master drops a reconciliation without an agent's ID while any agent has not returned.
+    let await_agents =
+        |master| wait_for_metric(master, "master/slaves_active", |count| count >= 2.0);
+    await_agents(leader);
     kill(&mut driver, "before");
 
     // Back again, with the registry that Apache Mesos had.
     for master in &mut masters.processes {
         master.terminate();
     }
-    let _apache = Master::elected(&mesos, &url, &registry, &FLAGS);
+    let apache = Master::elected(&mesos, &url, &registry, &FLAGS);
     driver.registered();
     ours.wait_for_lines(2, &["Re-registered with master"]);
+    await_agents(apache.address);
     kill(&mut driver, "after");
 }
