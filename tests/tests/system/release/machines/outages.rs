@@ -92,13 +92,14 @@ fn await_finding(machine: &Machine, pattern: &str) -> String {
     ))
 }
 
-/// Waits until the healthy agents are back with a new master, if the outage has caused a failover.
-fn await_failover(machine: &Machine, faulty: &[u8]) {
+/// Like [`await_finding`], for a report in which no healthy agent has yet to return to a new master.
+fn await_settled_finding(machine: &Machine, pattern: &str, faulty: &[u8]) -> String {
     let healthy = (1..=AGENT).filter(|it| !faulty.contains(it));
     let digits = String::from_iter(healthy.map(|it| it.to_string()));
     machine.wait_until(&format!(
-        "mesos doctor > report 2>&1 || true; ! grep '0\\.[{digits}]) (not back since master failover' report"
-    ));
+        "mesos doctor > report 2>&1 || true; ! grep '0\\.[{digits}]) (not back since master failover' report && \
+         grep -EA1 '^(WARN|FAIL).*{pattern}' report"
+    ))
 }
 
 fn await_health(machines: &Machines) {
@@ -118,9 +119,7 @@ fn doctor_names_each_cause_and_its_advice_heals() {
         numbers
             .iter()
             .for_each(|it| take(fault, &mut machines[*it], ""));
-        await_finding(&machines[LAPTOP], pattern);
-        await_failover(&machines[LAPTOP], numbers);
-        let finding = await_finding(&machines[LAPTOP], pattern);
+        let finding = await_settled_finding(&machines[LAPTOP], pattern, numbers);
         let report = machines[LAPTOP].run("cat report");
         println!("{report}\n");
         for healthy in (1..=AGENT).filter(|it| !numbers.contains(it)) {
