@@ -222,7 +222,8 @@ fn an_old_version_does_not_start_unasked_on_the_data_of_a_newer_one() {
 fn a_volume_whose_folder_is_gone_is_imported_or_abandoned() {
     for imports in [false, true] {
         let cluster = &mut with_database(true);
-        let (lost, agent) = (used_copy(cluster).unwrap(), cluster.agents()[0].to_owned());
+        let lost = used_copy(cluster).unwrap();
+        let agent = cluster.agents()[0].to_owned();
         cluster.lost_folders.insert(lost.to_string());
         let task = cluster.tasks_on(&agent).remove(0);
         cluster.end(&task, TaskState::TaskFailed);
@@ -315,7 +316,8 @@ fn an_import_takes_the_place_of_a_lost_copy_and_no_task_starts_on_an_empty_one()
                 .unwrap_err()
                 .contains("has not given up")
         );
-        let (lost, host) = (used_copy(cluster).unwrap(), cluster.agents()[0].to_owned());
+        let lost = used_copy(cluster).unwrap();
+        let host = cluster.agents()[0].to_owned();
         cluster.cut_off(&host);
         cluster.pass(30);
         let imported = import(cluster, target).unwrap();

@@ -211,14 +211,14 @@ fn no_later_run_is_in_doubt_when_the_clock_steps_back() {
 fn an_agent_with_a_new_id_tells_the_end_of_its_earlier_attempt() {
     let mut cluster = with_job("slow", Job::default());
     trigger(&mut cluster, "job");
-    let (export, task) = (cluster.records.clone(), cluster.launched[0].clone());
+    let export = cluster.records.clone();
+    let task = cluster.launched[0].clone();
     cluster.end(&task.task_id.value, TaskState::TaskFinished);
     cluster.pass(5);
-    let (former, again) = (
-        &task.agent_id.value,
-        format!("{}-again", task.agent_id.value),
-    );
-    let (resources, memory) = (cluster.take_out(former), cluster.memories[former].clone());
+    let former = &task.agent_id.value;
+    let again = format!("{}-again", task.agent_id.value);
+    let resources = cluster.take_out(former);
+    let memory = cluster.memories[former].clone();
     cluster.free.insert(again.clone(), resources);
     cluster.memories.insert(again, memory);
     restore(&mut cluster, export);
@@ -306,7 +306,8 @@ fn a_lost_run_that_still_runs_is_awaited_and_counted() {
 fn an_older_state_does_not_repeat_the_run_of_a_leader_whose_clock_was_ahead() {
     let cluster = &mut with_job("work", each_minute());
     cluster.pass(50);
-    let (export, true_time) = (cluster.records.clone(), cluster.now);
+    let export = cluster.records.clone();
+    let true_time = cluster.now;
     cluster.now = true_time + Duration::from_secs(20);
     cluster.pass(3);
     assert_eq!(starts(cluster, "job"), [1]);
@@ -330,10 +331,8 @@ fn a_restore_does_not_repeat_the_child_of_a_job_that_ran_at_the_backup() {
         .change(vec![put("child", job("work", child))])
         .unwrap();
     trigger(cluster, "job");
-    let (export, parent) = (
-        cluster.records.clone(),
-        cluster.launched[0].task_id.value.clone(),
-    );
+    let export = cluster.records.clone();
+    let parent = cluster.launched[0].task_id.value.clone();
     cluster.end(&parent, TaskState::TaskFinished);
     cluster.pass(5);
     assert_eq!(starts(cluster, "child"), [1]);

@@ -175,7 +175,7 @@ pub(super) fn check_out_of_reach(
     let mut tasks = store.tasks_on(&volume.name, &copy.id).into_iter();
     let is_listed = agents
         .get(&copy.agent.id)
-        .is_some_and(|it| it.volume(&copy.id).is_some())
+        .is_some_and(|known| known.volume(&copy.id).is_some())
         && !agents.has_lost_folder(&copy.id);
     if tasks.any(|(_, it)| it.phase != Phase::Unreachable)
         || (is_listed && !matches!(copy.state, CopyState::Outdated(_)))

@@ -65,11 +65,10 @@ pub(crate) fn answered(
 
 /// Records that a lost version has run another program on a service's volumes than the restored one would.
 fn note_writer(store: &mut Store, writer: &Writer) -> Option<()> {
-    let (name, config) = (
-        writer.workload.parse::<Name>().ok()?,
-        Timestamp(writer.config),
-    );
-    let (service, doubt) = (store.workload(&name)?, store.doubt()?);
+    let name = writer.workload.parse::<Name>().ok()?;
+    let config = Timestamp(writer.config);
+    let service = store.workload(&name)?;
+    let doubt = store.doubt()?;
     let restored = service.target()?;
     let is_own = config > doubt.version
         && service
@@ -132,13 +131,12 @@ fn take_over(
     host: String,
     turn: &mut Turn<'_, '_>,
 ) -> Option<()> {
-    let (note, began) = (launch.note.run.as_ref()?, store.doubt()?.began);
+    let note = launch.note.run.as_ref()?;
+    let began = store.doubt()?.began;
     let name: Name = note.job.parse().ok()?;
     let workload = store.workload(&name)?.clone();
-    let (job, launched) = (
-        workload.spec().job()?,
-        Timestamp(launch.note.revision).min(turn.now),
-    );
+    let job = workload.spec().job()?;
+    let launched = Timestamp(launch.note.revision).min(turn.now);
     let runs = &mut store.edit(&name)?.runs;
     let index = runs.take_over(job, note, launched)?;
     let is_latest = !runs.has_later_launch(note.number);

@@ -123,7 +123,8 @@ pub(super) fn for_deployment(
 ) -> Option<u64> {
     let doubt = store.doubt().cloned();
     let workload = store.edit(name)?;
-    let (current, runs) = (Arc::clone(&workload.current), &mut workload.runs);
+    let current = Arc::clone(&workload.current);
+    let runs = &mut workload.runs;
     if let Some(number) = doubt.as_ref().and_then(|_| runs.of_deployment(version.0)) {
         return Some(number);
     }
@@ -233,7 +234,8 @@ pub(crate) fn announce_end(
         RunResult::Failed(_) => job.is_some_and(|job| job.soft_error),
         RunResult::Killed | RunResult::Skipped | RunResult::Unknown => false,
     };
-    let (number, is_restored) = (run.number, store.doubt().is_some());
+    let number = run.number;
+    let is_restored = store.doubt().is_some();
     turn.publish(Event::RunEnded(name.clone(), run));
     let children = store.children_of(name).filter(|_| starts_children);
     for child in children.map(|it| it.name.clone()).collect::<Vec<_>>() {

@@ -23,10 +23,8 @@ pub(super) fn take(
         let volume = VolumeName::of_instance(name, &instance.id, path);
         (path.clone(), store.birth(&volume, scheduler, false))
     };
-    let (own, births) = (
-        &instance.volumes,
-        &spec.task.volume_paths().into_iter().map(birth).collect(),
-    );
+    let own = &instance.volumes;
+    let births = &spec.task.volume_paths().into_iter().map(birth).collect();
     if !spec.task.has_group_volumes() {
         return room.take(spec, own, births, turn.env);
     }

@@ -302,7 +302,7 @@ impl VolumeMover<'_> {
             let created = rooms
                 .iter_mut()
                 .find(is_suitable)
-                .map(|it| cargo.create_copies(birth, it, turn));
+                .map(|room| cargo.create_copies(birth, room, turn));
             for (volume, copy) in created.into_iter().flatten().flatten() {
                 self.store.add_copy(&volume, copy);
             }
