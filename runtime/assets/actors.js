@@ -6,7 +6,7 @@ import { updateTraces } from "./traces.js";
 
 /**
  * @typedef {{kind: string, name: string, count: number, total_ms: number, waited_ms: number, slowest_ms: number}} Events
- * @typedef {{name: string, kind: "work" | "watch" | "timer", count: number, ms: number}} Wait
+ * @typedef {{name: string, kind: "work" | "watch" | "timer", count: number, ms: number, receiver?: string}} Wait
  * @typedef {{id: string, kind: string, trouble: string | null, mailbox: number, mailbox_age_ms: number,
  *   mailbox_max: number, handling: [string, number] | null, events: Events[], waits: Wait[]}} Actor
  * @typedef {{address: string, is_connected: boolean, is_full: boolean, links: string[], messages_sent: number,
@@ -54,9 +54,10 @@ function rates(actor, before, now) {
 const percent = (share) => `${(share * 100).toFixed(1)}%`;
 
 /** @param {Wait} wait */
-function describe({ name, kind, count, ms }) {
+function describe({ name, kind, count, ms, receiver }) {
   const times = count > 1 ? ` ×${number(count)}` : "";
-  return kind === "timer" ? `timer ${name}${times} in ${time(ms)}` : `${name}${times} for ${time(ms)}`;
+  const what = receiver ? `${receiver} to answer ${name}` : name;
+  return kind === "timer" ? `timer ${name}${times} in ${time(ms)}` : `${what}${times} for ${time(ms)}`;
 }
 
 /**

@@ -58,7 +58,7 @@
 //! | --- | --- |
 //! | `http`, by default | endpoints and streams, the page `/__actors__/`, `/metrics`, traces |
 //! | `tls`, by default | encrypted connections. Needs a C compiler |
-//! | `simulator` | a [`World`] with simulated sockets and time |
+//! | `simulator` | the module `simulation`, for tests on simulated hosts with faults |
 //!
 //! The crate's `README.md` leads through its layers, and follows a message from the socket to its handler.
 

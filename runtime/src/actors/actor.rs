@@ -6,9 +6,10 @@ use std::collections::HashMap;
 use runtime_core::{LocalMessage, Message, MessageSet, MessageVisitor, Pid};
 
 use crate::actors::context::Context;
+use crate::actors::event::{Body, Letter};
 use crate::actors::hooks::ActorAttachments;
 use crate::actors::links::ExitReason;
-use crate::actors::mailbox::{Body, Declared};
+use crate::actors::mailbox::Declared;
 use crate::actors::records::Reason;
 
 /// A deterministic state machine that handles one event at a time. It meets the world only
@@ -93,6 +94,8 @@ struct MessageEntry<A: Actor> {
     help: &'static str,
     /// `None` for a message of a set, which any later declaration may replace.
     message_type: Option<MessageType>,
+    /// Whether the runtime sends the response. Any other handler needs a request's reply address for that.
+    responds: bool,
     handle: MessageHandler<A>,
 }
 
@@ -148,6 +151,9 @@ impl<A: Actor> Declaration<A> {
     }
 
     /// Handles messages of type `M`. `help` is a sentence that describes them.
+    ///
+    /// If such a message is sent as a request, the handler gets a reply address as its sender, which takes one response.
+    /// With [`on_request`](Self::on_request), it gets the asker.
     pub fn on<M: Message>(
         &mut self,
         help: &'static str,
@@ -158,24 +164,23 @@ impl<A: Actor> Declaration<A> {
             MessageType::of::<M>(),
             help,
             move |actor, from, body, context| {
-                let message = match body {
-                    Body::Local(value) => match value.downcast::<M>() {
-                        Ok(message) => *message,
-                        Err(_) => return Err(Reason::NobodyTakesIt),
-                    },
-                    Body::Encoded { codec, bytes } => {
-                        let decoded =
-                            match context.core.peer.as_ref().and_then(|it| it.alias.as_ref()) {
-                                Some(alias) => alias.apply(|| M::decode(codec, &bytes)),
-                                None => M::decode(codec, &bytes),
-                            };
-                        decoded.map_err(|it| Reason::Undecodable(it.to_string()))?
-                    }
-                };
+                let message = body.open(context.core.peer.as_ref())?;
                 handler(actor, from, message, context);
                 Ok(())
             },
         )
+    }
+
+    /// Like [`on`](Self::on), for a handler that responds by [`Context::reply_envelope`].
+    pub(super) fn on_asked<M: Message>(
+        &mut self,
+        help: &'static str,
+        handler: impl Fn(&mut A, &Pid, M, &mut Context<'_, A>) + Send + Sync + 'static,
+    ) -> &mut Self {
+        if let Some(entry) = self.on(help, handler).messages.get_mut(M::NAME) {
+            entry.responds = true;
+        }
+        self
     }
 
     /// Handles all messages of a set. A later declaration may take one of them over, also with another type.
@@ -227,6 +232,7 @@ impl<A: Actor> Declaration<A> {
             MessageEntry {
                 help,
                 message_type: Some(message_type),
+                responds: false,
                 handle,
             },
         );
@@ -264,15 +270,21 @@ impl<A: Actor> Declaration<A> {
         &self,
         name: &str,
         actor: &mut A,
-        from: &Pid,
-        body: Body,
+        letter: Letter,
         context: &mut Context<'_, A>,
     ) -> Result<(), Reason> {
-        let entry = self.messages.get(name).ok_or(Reason::NobodyTakesIt);
-        let handled = entry.and_then(|entry| (entry.handle)(actor, from, body, context));
+        let envelope = &letter.envelope;
+        context.core.begin_message(envelope, letter.origin);
+        let handled = match self.messages.get(name) {
+            None => Err(Reason::NobodyTakesIt),
+            Some(entry) if entry.responds || envelope.request().is_none() => {
+                (entry.handle)(actor, &envelope.from, letter.body, context)
+            }
+            Some(entry) => (entry.handle)(actor, &envelope.written_sender(), letter.body, context),
+        };
         handled.inspect_err(|reason| {
-            let origin = context.core.peer.as_ref();
-            (context.node()).refuse(origin, from, context.me(), name, reason);
+            context.core.note_answer(&envelope.reply());
+            (context.node()).refuse(context.core.peer.as_ref(), envelope, name, reason);
         })
     }
 }

@@ -10,19 +10,22 @@ use std::task::Poll;
 use std::time::Duration;
 
 use rand::rngs::StdRng;
+use runtime_core::libprocess::Envelope;
 use runtime_core::{ActorId, Env, LocalMessage, Message, MessageSender, MessageSet, Pid};
 use tokio::time::Instant;
 use uuid::Uuid;
 
 pub(crate) use self::state::{Call, Core};
 use crate::actors::actor::Actor;
+use crate::actors::event::Event;
 use crate::actors::handle::Handle;
 use crate::actors::hooks::Notes;
-use crate::actors::links::LinkScope;
-use crate::actors::mailbox::{Event, Mailbox};
+use crate::actors::links::{LinkScope, Linker};
+use crate::actors::mailbox::Mailbox;
 use crate::actors::node::{Node, Placement, SpawnError, random_uuid};
 use crate::actors::records::{Pending, name_of};
 use crate::machine::limits::MAX_DELAY;
+use crate::machine::log::warn;
 use crate::machine::metrics::Metrics;
 
 /// Identifies a timer, to cancel it.
@@ -104,8 +107,12 @@ impl<'a, A: Actor> Context<'a, A> {
     /// Sends a message. It arrives at most once. While a [link](Self::link) to the receiver lasts, messages arrive
     /// in order and without a gap.
     pub fn send<M: Message>(&self, to: &Pid, message: M) {
-        self.core.close_request(to);
-        self.core.node.send(self.me(), to, message);
+        self.post(Envelope::read(self.me().clone(), to.clone()), message);
+    }
+
+    pub(super) fn post<M: Message>(&self, envelope: Envelope, message: M) {
+        self.core.note_answer(&envelope);
+        self.core.node.post(envelope, message);
     }
 
     /// Sends a message of a set.
@@ -207,7 +214,7 @@ impl<'a, A: Actor> Context<'a, A> {
     /// });
     /// ```
     pub fn link(&mut self, peer: &Pid) {
-        (self.core.node).link(&self.core.mailbox, peer, LinkScope::Actor);
+        (self.core.node).link(Linker::Actor(&self.core.mailbox), peer, LinkScope::Actor);
     }
 
     /// Removes this actor's link to `peer`, if there is one. An exit that already waits in the mailbox is still handled.
@@ -226,7 +233,7 @@ impl<'a, A: Actor> Context<'a, A> {
     /// Links as libprocess does, for the protocols of Mesos: the link to an actor of another node sends nothing, and
     /// ends only with the connection. A connection that it opens serves one way and has no heartbeats.
     pub fn link_node(&mut self, peer: &Pid) {
-        (self.core.node).link(&self.core.mailbox, peer, LinkScope::Node);
+        (self.core.node).link(Linker::Actor(&self.core.mailbox), peer, LinkScope::Node);
     }
 
     /// Like [`link_node`](Self::link_node), over a new connection. The end of the old one is not reported.
@@ -272,7 +279,7 @@ impl<'a, A: Actor> Context<'a, A> {
         delay: Duration,
         then: impl FnOnce(&mut A, &mut Context<'_, A>) + Send + 'static,
     ) -> Timer {
-        let (key, delay) = (self.core.next_task, delay.min(MAX_DELAY));
+        let (key, delay) = (self.core.next_key(), delay.min(MAX_DELAY));
         let due = Instant::now() + delay;
         let timer = async move {
             tokio::time::sleep_until(due).await;
@@ -349,7 +356,7 @@ impl<'a, A: Actor> Context<'a, A> {
         F: Future + 'static,
         F::Output: Send,
     {
-        let key = self.core.next_task;
+        let key = self.core.next_key();
         // Each `async` block that captures and awaits a future has room for it twice.
         let mut call = Box::pin(call);
         let call = async move {
@@ -441,7 +448,7 @@ impl<'a, A: Actor> Context<'a, A> {
         let core = &*self.core;
         if let (true, Some(limit), None) = (core.is_stopping, core.stop_delay, core.stop_timer) {
             let timer = self.after_as("stop", limit, |_, context| {
-                tracing::warn!(actor = %context.me().id, "stopping before the last messages were delivered");
+                warn!(actor = %context.me().id, "stopping before the last messages were delivered");
                 context.terminate(context.me());
             });
             self.core.stop_timer = Some(timer);

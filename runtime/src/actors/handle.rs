@@ -9,8 +9,9 @@ use runtime_core::{LocalMessage, Pid};
 use crate::actors::actor::Actor;
 use crate::actors::address::Address;
 use crate::actors::context::{Call, Context};
+use crate::actors::event::Event;
 use crate::actors::links::ExitReason;
-use crate::actors::mailbox::{Event, Mailbox};
+use crate::actors::mailbox::Mailbox;
 use crate::actors::records::name_of;
 
 /// A reference to an actor of this process, by which async code and other threads reach it.

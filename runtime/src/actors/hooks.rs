@@ -37,8 +37,8 @@ pub(crate) trait Attach {
 pub(crate) type NodeAttachments = <Node as Attach>::ToNode;
 pub(crate) type ActorAttachments = <Node as Attach>::ToActor;
 
-/// Decides which messages a connection may bring. [`Node`] implements it.
-pub(crate) trait CheckSenders {
+/// Decides which messages a connection may bring.
+pub(crate) trait CheckSenders: Send + Sync {
     /// Returns whether the certificate of a node that this one dials is verified, so that its messages can rely on it.
     fn verifies_servers(&self) -> bool;
 

@@ -1,6 +1,5 @@
 //! The actix actor that hosts one of ours.
 
-use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -8,19 +7,22 @@ use std::time::{Duration, Instant};
 use actix::dev::channel::channel;
 use actix::{ActorContext as _, Addr, AsyncContext as _};
 use runtime_core::ActorId;
-use tracing::{debug, error, warn};
+use runtime_core::libprocess::{Correlation, Envelope};
+use tracing::{debug, trace};
 
 use crate::actors::actor::{Actor, Declaration};
 use crate::actors::context::{Call, Context, Core};
+use crate::actors::event::{Body, Build, Event, Letter, Signal};
 use crate::actors::family::Ownership;
 use crate::actors::handle::Handle;
 use crate::actors::hooks::{Handling, Mark, mark};
 use crate::actors::lease::ThreadLease;
 use crate::actors::links::ExitReason;
-use crate::actors::mailbox::{Body, Event, Mailbox};
+use crate::actors::mailbox::{Intake, Mailbox};
 use crate::actors::node::{Node, Placement, SpawnError};
 use crate::actors::records::{Kind, Reason, Waiting};
 use crate::actors::request::NoResponse;
+use crate::machine::log::{error, warn};
 
 /// Capacity of actix's mailbox. It only affects `try_send`, which is not used.
 const ACTIX_CAPACITY: usize = 0;
@@ -28,6 +30,8 @@ const ACTIX_CAPACITY: usize = 0;
 const FLUSH_EVENTS: usize = 256;
 /// Time in handlers after which the actor lets the thread's sockets, timers and other actors run.
 const TURN_TIME: Duration = Duration::from_millis(2);
+/// Number of events after which it does so in a simulation, where handlers take no time.
+const TURN_EVENTS: usize = 256;
 /// Time from which a handler counts as slow.
 const SLOW_HANDLER_TIME: Duration = Duration::from_millis(100);
 /// Time from which a slow handler is worth a warning. Shorter delays are usual on a busy machine.
@@ -98,10 +102,6 @@ struct Host<A: Actor> {
     actor: Option<A>,
     core: Core<A>,
     declaration: Declaration<A>,
-    /// Events that have left actix's mailbox while the actor held its own, or awaited its restart.
-    held: VecDeque<Event>,
-    /// Whether an [`Event::Resume`] is on its way.
-    is_resuming: bool,
     /// Set on a thread that was started for this actor or another.
     lease: Option<Arc<ThreadLease>>,
     /// Time in handlers since the actor last let others run.
@@ -124,8 +124,6 @@ impl<A: Actor> Host<A> {
             actor: Some(actor),
             core,
             declaration,
-            held: VecDeque::new(),
-            is_resuming: false,
             unflushed: 0,
             mark: None,
             warned: None,
@@ -152,40 +150,54 @@ impl<A: Actor> Host<A> {
         false
     }
 
-    /// Returns whether messages must wait.
-    fn is_holding(&self) -> bool {
-        self.core.holds > 0 || self.actor.is_none()
-    }
-
-    /// Handles or holds an event of actix's mailbox. Returns true if the actor is terminated.
-    fn receive(&mut self, event: Event) -> bool {
-        match event {
-            Event::Terminate => true,
-            Event::Restart(Ok(build)) => {
-                self.actor = build()
-                    .and_then(|actor| actor.downcast().ok())
-                    .map(|actor| *actor);
+    /// Carries out a supervisor's decision. Returns true if it has given up.
+    fn restart(&mut self, decision: Result<Build, ExitReason>) -> bool {
+        match decision {
+            Ok(build) => {
+                let actor = build().and_then(|actor| actor.downcast().ok());
+                self.actor = actor.map(|actor| *actor);
                 self.actor.is_some() && self.initialize()
             }
-            Event::Restart(Err(reason)) => {
+            Err(reason) => {
                 self.reason = reason;
                 true
             }
-            Event::Resume => {
-                self.is_resuming = false;
-                let may_resume = !self.is_holding();
-                let event = self.held.pop_front_if(|_| may_resume);
-                event.is_some_and(|event| self.handle(event, 0))
-            }
-            // It was meant for the actor that has panicked.
-            event if self.actor.is_none() && !event.outlives_restart() => false,
-            Event::Timer(_) | Event::Result(_) => self.handle(event, self.held.len()),
-            event if self.is_holding() || !self.held.is_empty() => {
-                self.held.push_back(event);
-                false
-            }
-            event => self.handle(event, 0),
         }
+    }
+
+    fn intake(&self) -> Intake {
+        match self.actor {
+            None => Intake::Nothing,
+            Some(_) if self.core.holds > 0 => Intake::Held,
+            Some(_) => Intake::All,
+        }
+    }
+
+    /// Handles events until none is left, or it is the turn of the thread's other tasks.
+    fn take_turn(&mut self, actix: &mut actix::Context<Self>) {
+        for _ in 0..TURN_EVENTS {
+            let started = Instant::now();
+            let Some((waiting, event)) = self.core.mailbox.begin(self.intake(), started) else {
+                if self.core.mailbox.is_terminating() {
+                    self.guard(actix, |_| true);
+                }
+                return;
+            };
+            let handle = |host: &mut Self| {
+                host.handle(event, &waiting, started);
+                false
+            };
+            if self.guard(actix, handle) {
+                return;
+            }
+            if self.turn >= TURN_TIME && self.core.node.platform().has_threads() {
+                break;
+            }
+        }
+        self.turn = Duration::ZERO;
+        self.core.mailbox.signal(Signal::Wake);
+        // actix's own yield wakes its task at once, so tokio would poll no socket or timer.
+        actix.wait(actix::fut::wrap_future(tokio::task::yield_now()));
     }
 
     /// Handles an event. Returns the reason if the actor does not take it.
@@ -193,21 +205,25 @@ impl<A: Actor> Host<A> {
         let Self { actor, core, .. } = self;
         let (actor, context) = (actor.as_mut()?, &mut Context::new(core));
         match event {
-            Event::Message { from, body, peer } => {
-                context.core.peer = peer;
-                context.core.open_request(&from);
-                return self
+            Event::Message(letter) => {
+                return (self
                     .declaration
-                    .handle(&waiting.name, actor, &from, body, context)
-                    .inspect_err(|_| context.core.close_request(&from))
-                    .err();
+                    .handle(&waiting.name, actor, letter, context))
+                .err();
             }
             Event::FromParty { name, message, .. } => {
-                let (me, body) = (context.me().clone(), Body::Local(message));
-                return self
-                    .declaration
-                    .handle(name, actor, &me, body, context)
-                    .err();
+                let letter = Letter {
+                    envelope: Envelope::read(context.me().clone(), context.me().clone()),
+                    body: Body::Local(message),
+                    origin: None,
+                };
+                return self.declaration.handle(name, actor, letter, context).err();
+            }
+            // A response and the timeout may both have come.
+            Event::Answer(key, answer) => {
+                if let Some(then) = core.finish_request(key) {
+                    then(actor, answer, &mut Context::new(core));
+                }
             }
             Event::Request(request) => match request.downcast::<Call<A>>() {
                 Ok(call) => call(actor, context),
@@ -225,8 +241,7 @@ impl<A: Actor> Host<A> {
                     call(actor, context);
                 }
             }
-            // `receive` takes these itself.
-            Event::Terminate | Event::Resume | Event::Restart(_) => {}
+            Event::Terminate => {}
         }
         None
     }
@@ -275,8 +290,13 @@ impl<A: Actor> Host<A> {
         }
     }
 
-    /// Runs `work`, which returns whether the actor is terminated. Ends the actor if it is, has stopped, or panics.
-    fn guard(&mut self, actix: &mut actix::Context<Self>, work: impl FnOnce(&mut Self) -> bool) {
+    /// Runs `work`, which returns whether the actor is terminated. Ends the actor if it is, has stopped, or panics, and
+    /// returns true then.
+    fn guard(
+        &mut self,
+        actix: &mut actix::Context<Self>,
+        work: impl FnOnce(&mut Self) -> bool,
+    ) -> bool {
         let run = AssertUnwindSafe(|| {
             let ends = work(self) || self.core.stops();
             if ends && let Some(actor) = &mut self.actor {
@@ -290,18 +310,9 @@ impl<A: Actor> Host<A> {
             !self.await_restart()
         });
         if ends {
-            return actix.stop();
+            actix.stop();
         }
-        // actix's own yield wakes its task at once, so tokio would poll no socket or timer. Simulated handlers take no time.
-        if self.turn >= TURN_TIME && self.core.node.platform().has_threads() {
-            self.turn = Duration::ZERO;
-            actix.wait(actix::fut::wrap_future(tokio::task::yield_now()));
-        }
-        if !self.held.is_empty() && !self.is_holding() && !self.is_resuming {
-            // One event for each turn, so that actix lets the other tasks of the thread run.
-            self.is_resuming = true;
-            self.core.mailbox.signal(Event::Resume);
-        }
+        ends
     }
 
     /// Ends an actor that has panicked, and keeps its messages for the next one. Returns false if none will come.
@@ -315,14 +326,17 @@ impl<A: Actor> Host<A> {
             return false;
         };
         node.register_successor(&successor);
-        for asker in self.core.open_requests.take() {
-            let notice = NoResponse(Some(self.reason.clone()));
-            node.send(&successor.pid, &asker, notice);
+        for (number, asker) in self.core.unanswered.take() {
+            let envelope = Envelope {
+                from: successor.pid.clone(),
+                to: asker,
+                correlation: Correlation::Response(number),
+            };
+            node.post(envelope, NoResponse(Some(self.reason.clone())));
         }
         ownership.join(&successor);
         self.end_actor();
         self.core = Core::new(successor, node, ownership);
-        self.held.retain(Event::outlives_restart);
         self.reason = ExitReason::Stopped;
         true
     }
@@ -335,33 +349,36 @@ impl<A: Actor> Host<A> {
         let Core { node, mailbox, .. } = &self.core;
         node.forget(mailbox);
         let (links, unhandled) = mailbox.close(&self.reason);
-        for event in &unhandled {
-            node.dropped_at_end(mailbox.pid.id.as_str(), event);
+        for (waiting, _) in &unhandled {
+            node.dropped_at_end(mailbox.pid.id.as_str(), waiting);
         }
         links.tell_exited(mailbox.pid.address, &self.reason);
     }
 
-    /// Handles the event at this position of the mailbox, and keeps the records of introspection. Returns true if the
-    /// actor is terminated instead.
-    fn handle(&mut self, event: Event, position: usize) -> bool {
-        let started = Instant::now();
-        let Some(waiting) = self.core.mailbox.begin(position, started) else {
-            return true;
-        };
+    /// Handles an event, and keeps the records of introspection.
+    fn handle(&mut self, event: Event, waiting: &Waiting, started: Instant) {
+        let actor = &self.core.mailbox.pid;
+        trace!(
+            from = waiting.from.as_ref().map(display),
+            "{actor} handles {} {}",
+            waiting.kind.word(),
+            waiting.name
+        );
         let traced = waiting.mark.zip(self.core.node.inner.recorder.as_ref());
         let here = traced.map(|(cause, recorder)| recorder.below(cause));
         // The handler may move the event into a trace.
         let (refused, here) =
-            mark::within(here, || (self.dispatch(event, &waiting), mark::current()));
+            mark::within(here, || (self.dispatch(event, waiting), mark::current()));
         let ended = Instant::now();
         self.core.peer = None;
+        self.core.request = None;
         let notes = self.core.notes.take();
         if let Some(here) = here
             && let Some(recorder) = &self.core.node.inner.recorder
         {
             let handling = Handling {
                 actor: &self.core.mailbox.pid,
-                event: &waiting,
+                event: waiting,
                 time: started..ended,
                 refused: refused.as_ref(),
                 notes: notes.map(|notes| *notes).unwrap_or_default(),
@@ -370,18 +387,17 @@ impl<A: Actor> Host<A> {
             self.mark = Some(here);
         }
         if let Some(reason) = refused {
-            self.refuse(&waiting, reason);
+            self.refuse(waiting, reason);
         }
         self.check_time(waiting.kind, &waiting.name, started, ended);
         self.unflushed += 1;
-        let is_flush_due = self.unflushed == FLUSH_EVENTS || self.is_holding();
+        let is_flush_due = self.unflushed == FLUSH_EVENTS || self.core.holds > 0;
         if self.core.mailbox.end(ended, is_flush_due) {
             self.flush();
             let flushed = Instant::now();
             self.core.mailbox.activity(|activity| activity.end(flushed));
             self.check_time(Kind::Flush, "flush", ended, flushed);
         }
-        false
     }
 }
 
@@ -410,11 +426,16 @@ impl<A: Actor> Drop for Host<A> {
     }
 }
 
-impl<A: Actor> actix::Handler<Event> for Host<A> {
+impl<A: Actor> actix::Handler<Signal> for Host<A> {
     type Result = ();
 
-    fn handle(&mut self, event: Event, actix: &mut Self::Context) {
-        self.guard(actix, |host| host.receive(event));
+    fn handle(&mut self, signal: Signal, actix: &mut Self::Context) {
+        if let Signal::Restart(decision) = signal
+            && self.guard(actix, |host| host.restart(decision))
+        {
+            return;
+        }
+        self.take_turn(actix);
     }
 }
 

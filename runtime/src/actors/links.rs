@@ -9,8 +9,10 @@ use indexmap::IndexMap;
 use runtime_core::{ActorId, Pid};
 use serde::{Deserialize, Serialize};
 
-use crate::actors::mailbox::{Event, Mailbox};
-use crate::actors::request::is_request;
+use crate::actors::event::Event;
+use crate::actors::mailbox::Mailbox;
+use crate::actors::open_requests::OpenRequest;
+use crate::actors::request::AskError;
 
 /// Maximum length of a panic's message in an [`ExitReason`].
 const MAX_PANIC_BYTES: usize = 1000;
@@ -60,68 +62,106 @@ pub(crate) enum LinkScope {
     Actor,
 }
 
-/// The linked actors of one actor or one connection, in the order in which they linked.
+/// The end of a link that is told of the exit.
+#[derive(Clone, Copy)]
+pub(crate) enum Linker<'a> {
+    Actor(&'a Arc<Mailbox>),
+    /// A request, whose link outlasts a restart of its receiver.
+    Request(&'a Arc<OpenRequest>),
+}
+
+impl Linker<'_> {
+    pub(super) fn tell_exited(self, linked: Pid, reason: ExitReason) {
+        match self {
+            Self::Actor(mailbox) => _ = mailbox.push("exited", Event::Exited(linked, reason)),
+            Self::Request(request) => request.fail_by_exit(reason),
+        }
+    }
+}
+
+/// The linkers of one actor or one connection, in the order in which they linked.
 #[derive(Default)]
 pub(crate) struct Links {
-    /// Linkers by their own id and the id of the actor that they are linked to.
-    linkers: IndexMap<(ActorId, ActorId), Weak<Mailbox>>,
-    /// Number of links at which those of ended actors are removed.
+    /// Actors by their own id and the id of the actor that they are linked to.
+    actors: IndexMap<(ActorId, ActorId), Weak<Mailbox>>,
+    requests: Vec<Weak<OpenRequest>>,
+    /// Number of links at which those of ended linkers are removed.
     prune_at: usize,
 }
 
 impl Links {
     /// Adds a link from `linker` to `linked`. Linking twice is linking once.
-    pub(crate) fn add(&mut self, linker: &Arc<Mailbox>, linked: &ActorId) {
-        if self.linkers.len() >= self.prune_at {
+    pub(crate) fn add(&mut self, linker: Linker<'_>, linked: &ActorId) {
+        if self.len() >= self.prune_at {
             self.prune();
-            self.prune_at = 2 * self.linkers.len() + 8;
+            self.prune_at = 2 * self.len() + 8;
         }
-        let pair = (linker.pid.id.clone(), linked.clone());
-        self.linkers.insert(pair, Arc::downgrade(linker));
+        match linker {
+            Linker::Actor(mailbox) => {
+                let pair = (mailbox.pid.id.clone(), linked.clone());
+                self.actors.insert(pair, Arc::downgrade(mailbox));
+            }
+            Linker::Request(request) => self.requests.push(Arc::downgrade(request)),
+        }
     }
 
     pub(crate) fn remove(&mut self, linker: &ActorId, linked: &ActorId) {
-        self.linkers.swap_remove(&(linker.clone(), linked.clone()));
+        self.actors.swap_remove(&(linker.clone(), linked.clone()));
     }
 
-    /// Removes and returns the links of pending requests, which outlast a restart.
+    /// Removes and returns the links of requests.
     pub(crate) fn take_requests(&mut self) -> Self {
-        let all = std::mem::take(&mut self.linkers).into_iter();
-        let (linkers, others) = all.partition(|((linker, _), _)| is_request(linker.as_str()));
-        self.linkers = others;
-        Self { linkers, ..*self }
+        Self {
+            requests: std::mem::take(&mut self.requests),
+            ..Self::default()
+        }
     }
 
-    /// Returns whether no living actor is linked.
+    /// Returns whether no living linker is left.
     pub(crate) fn is_empty(&mut self) -> bool {
         self.prune();
-        self.linkers.is_empty()
+        self.len() == 0
     }
 
     /// Tells every living linker that the actor at `address` that it linked to has exited.
     pub(crate) fn tell_exited(self, address: SocketAddr, reason: &ExitReason) {
-        for ((_, id), linker) in self.linkers {
-            if let Some(linker) = linker.upgrade() {
-                linker.push("exited", Event::Exited(Pid { id, address }, reason.clone()));
+        for request in self.open_requests() {
+            request.fail_by_exit(reason.clone());
+        }
+        for ((_, id), linker) in self.actors {
+            if let Some(mailbox) = linker.upgrade() {
+                Linker::Actor(&mailbox).tell_exited(Pid { id, address }, reason.clone());
             }
         }
     }
 
-    /// Returns the ids of the linkers.
-    pub(crate) fn linkers(&self) -> impl Iterator<Item = ActorId> {
-        self.linkers.keys().map(|(linker, _)| linker.clone())
+    pub(crate) fn fail_requests(&self, error: &AskError) {
+        self.open_requests()
+            .for_each(|request| request.fail(error.clone()));
     }
 
     /// Returns `linker -> linked` for every living linker.
     pub(crate) fn describe(&self, address: SocketAddr) -> Vec<String> {
-        self.linkers
+        let actors = self
+            .actors
             .iter()
-            .filter(|(_, linker)| linker.strong_count() > 0)
-            .map(|((linker, linked), _)| format!("{linker} -> {linked}@{address}"))
-            .collect()
+            .filter(|(_, linker)| linker.strong_count() > 0);
+        let actors = actors.map(|((linker, linked), _)| format!("{linker} -> {linked}@{address}"));
+        let requests = self.open_requests();
+        let requests = requests.map(|request| format!("{} -> {}", request.asker, request.receiver));
+        actors.chain(requests).collect()
+    }
+
+    fn open_requests(&self) -> impl Iterator<Item = Arc<OpenRequest>> {
+        self.requests.iter().filter_map(Weak::upgrade)
+    }
+
+    fn len(&self) -> usize {
+        self.actors.len() + self.requests.len()
     }
 
     fn prune(&mut self) {
-        self.linkers.retain(|_, linker| linker.strong_count() > 0);
+        self.actors.retain(|_, linker| linker.strong_count() > 0);
+        self.requests.retain(|request| request.strong_count() > 0);
     }
 }

@@ -1,25 +1,22 @@
-//! An actor's mailbox: its actix address, and a list that describes the waiting events.
-//!
-//! actix's own mailbox can't be inspected, so introspection and limits use the list.
+//! An actor's mailbox: one queue of events, which introspection and limits can read. actix only wakes the host.
 
 use std::any::Any;
 use std::borrow::Cow;
 use std::collections::VecDeque;
-use std::mem::take;
+use std::mem::{replace, take};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use actix::Recipient;
-use bytes::Bytes;
-use runtime_core::{ActorId, Codec, Pid};
+use runtime_core::{ActorId, Pid};
 use tokio::sync::SetOnce;
 
+use crate::actors::event::{Event, Signal};
 use crate::actors::hooks::{ActorAttachments, Marker};
-use crate::actors::links::{ExitReason, Links};
+use crate::actors::links::{ExitReason, Linker, Links};
 use crate::actors::records::{Activity, Kind, Waiting};
 use crate::machine::limits::Limits;
 use crate::machine::sync::lock;
-use crate::remote::Origin;
 
 /// Polling interval while a mailbox is full.
 pub(crate) const MAILBOX_POLL_INTERVAL: Duration = Duration::from_millis(1);
@@ -28,61 +25,14 @@ const OVERFLOW_QUEUES: usize = 4;
 /// Approximate memory of a waiting event, without its body.
 const EVENT_BYTES: usize = 400;
 
-/// An event for an actor.
-pub(crate) enum Event {
-    /// A message from another actor. `peer` is the connection by which it came, if it crossed one.
-    Message {
-        from: Pid,
-        body: Body,
-        peer: Option<Origin>,
-    },
-    /// An HTTP request, as a boxed [`Call`](crate::actors::context::Call) of its endpoint.
-    Request(Box<dyn Any + Send>),
-    /// The end of a link.
-    Exited(Pid, ExitReason),
-    /// A timer is due.
-    Timer(u64),
-    /// A call that the actor has made has ended: a boxed [`Call`](crate::actors::context::Call) of the actor's type.
-    Result(Box<dyn Any + Send>),
-    /// A call through a handle, boxed in the same way. `party` is the caller, if it is outside of this process.
-    Call {
-        call: Box<dyn Any + Send>,
-        party: Option<&'static str>,
-    },
-    /// A declared local message from a party outside of this process.
-    FromParty {
-        name: &'static str,
-        message: Box<dyn Any + Send>,
-        party: &'static str,
-    },
-    /// A request to end the actor.
-    Terminate,
-    /// A [signal](Mailbox::signal) to handle the first of the events that were held.
-    Resume,
-    /// A supervisor's [signal](Mailbox::signal) after a panic: the means to build the new actor, or the reason to give up.
-    Restart(Result<Build, ExitReason>),
-}
-
-/// Builds an actor on its own thread. Returns `None` after a panic, of which it has told the supervisor.
-pub(crate) type Build = Box<dyn FnOnce() -> Option<Box<dyn Any + Send>> + Send>;
-
-impl Event {
-    /// Returns whether the event is addressed to the actor's name, and not to one of its starts.
-    pub(crate) fn outlives_restart(&self) -> bool {
-        matches!(self, Self::Message { .. } | Self::Request(_))
-    }
-}
-
-impl actix::Message for Event {
-    type Result = ();
-}
-
-/// The content of a message.
-pub(crate) enum Body {
-    /// A value from an actor of the same node.
-    Local(Box<dyn Any + Send>),
-    /// An encoded message from another node.
-    Encoded { codec: Codec, bytes: Bytes },
+/// The events that an actor takes now.
+#[derive(Clone, Copy)]
+pub(super) enum Intake {
+    All,
+    /// Those that [pass a hold](Event::passes_hold).
+    Held,
+    /// None, between a panic and the restart.
+    Nothing,
 }
 
 /// The number of events that wait for an actor.
@@ -127,17 +77,23 @@ pub struct Mailbox {
     ended: SetOnce<ExitReason>,
     /// The mailbox of a supervised actor's next start. Set while `state` is locked.
     successor: OnceLock<Weak<Self>>,
-    /// The actor's address. `None` when the actor has ended. Locked before `state`. It has a lock of
-    /// its own because sending wakes the actor, which needs `state` at once.
-    recipient: Mutex<Option<Recipient<Event>>>,
+    /// The host's address. `None` when the actor has ended. Locked before `state`. It has a lock of
+    /// its own because a signal wakes the host, which needs `state` at once.
+    recipient: Mutex<Option<Recipient<Signal>>>,
     state: Mutex<State>,
 }
 
+#[derive(Default)]
 struct State {
     /// Whether the actor ends without handling the waiting events.
     is_terminating: bool,
-    /// Describes the events that the host holds, and then those in actix's mailbox, in their order.
-    waiting: VecDeque<Waiting>,
+    /// Whether the mailbox takes no further events.
+    is_closed: bool,
+    /// Whether the host will look for further events without another signal.
+    is_awake: bool,
+    waiting: VecDeque<(Waiting, Event)>,
+    /// Number of events at the front that are known not to pass a hold, so that each is checked only once.
+    held: usize,
     /// Bytes of encoded messages that wait.
     bytes: usize,
     /// The largest number of events that ever waited.
@@ -153,7 +109,7 @@ impl Mailbox {
         declared: Declared,
         marker: Marker,
         is_at_home: bool,
-        recipient: Recipient<Event>,
+        recipient: Recipient<Signal>,
     ) -> Arc<Self> {
         Arc::new(Self {
             pid,
@@ -163,41 +119,15 @@ impl Mailbox {
             ended: SetOnce::new(),
             successor: OnceLock::new(),
             recipient: Mutex::new(Some(recipient)),
-            state: Mutex::new(State {
-                is_terminating: false,
-                waiting: VecDeque::new(),
-                bytes: 0,
-                deepest: 0,
-                activity: Activity::default(),
-                links: Links::default(),
-            }),
+            state: Mutex::default(),
         })
     }
 
     /// Sends an event to the actor. Returns its description if the actor has ended.
     pub(crate) fn push(&self, name: impl Into<Cow<'static, str>>, event: Event) -> Option<Waiting> {
         let name = name.into();
-        let (kind, from, bytes) = match &event {
-            Event::Message { from, body, .. } => {
-                let bytes = match body {
-                    Body::Local(_) => 0,
-                    Body::Encoded { bytes, .. } => bytes.len(),
-                };
-                (Kind::Message, Some(from.clone()), bytes)
-            }
-            Event::Request(_) => (Kind::Http, None, 0),
-            Event::Exited(peer, _) => (Kind::Exited, Some(peer.clone()), 0),
-            Event::Timer(_) => (Kind::Timer, None, 0),
-            Event::Result(_) => (Kind::Result, None, 0),
-            Event::Call { .. } | Event::FromParty { .. } => (Kind::Call, None, 0),
-            Event::Terminate | Event::Resume | Event::Restart(_) => (Kind::Terminate, None, 0),
-        };
-        let party = match &event {
-            Event::Request(_) => Some("HTTP clients"),
-            Event::Call { party, .. } => *party,
-            Event::FromParty { party, .. } => Some(*party),
-            _ => None,
-        };
+        let (kind, from, bytes) = event.describe();
+        let party = event.party();
         let may_begin = kind == Kind::Message || party.is_some();
         let waiting = Waiting {
             mark: self.marker.mark(may_begin, &name, from.as_ref(), &self.pid),
@@ -208,27 +138,29 @@ impl Mailbox {
             bytes,
             since: Instant::now(),
         };
-        // Held until the event is sent, so that both lists have the same order.
-        let recipient = lock(&self.recipient);
-        let Some(recipient) = &*recipient else {
+        let mut state = lock(&self.state);
+        if state.is_closed {
+            drop(state);
             return match self.successor().filter(|_| event.outlives_restart()) {
                 Some(successor) => successor.push(waiting.name, event),
                 None => Some(waiting),
             };
-        };
-        let mut state = lock(&self.state);
+        }
         state.bytes += waiting.bytes;
-        state.waiting.push_back(waiting);
+        state.waiting.push_back((waiting, event));
         state.deepest = state.deepest.max(state.waiting.len());
+        let was_awake = replace(&mut state.is_awake, true);
         drop(state);
-        recipient.do_send(event);
+        if !was_awake {
+            self.signal(Signal::Wake);
+        }
         None
     }
 
-    /// Sends an event to the actor's host. The list of waiting events doesn't have it.
-    pub(crate) fn signal(&self, event: Event) {
+    /// Sends a signal to the actor's host.
+    pub(crate) fn signal(&self, signal: Signal) {
         if let Some(recipient) = &*lock(&self.recipient) {
-            recipient.do_send(event);
+            recipient.do_send(signal);
         }
     }
 
@@ -268,9 +200,11 @@ impl Mailbox {
         let (pid, marker) = (self.pid.clone(), self.marker.clone());
         let successor = Self::new(pid, declared, marker, self.is_at_home, recipient.take()?);
         let mut next = lock(&successor.state);
-        next.waiting = take(&mut state.waiting);
-        (next.waiting).retain(|it| matches!(it.kind, Kind::Message | Kind::Http));
-        (next.bytes, next.deepest) = (take(&mut state.bytes), state.deepest);
+        let waiting = take(&mut state.waiting).into_iter();
+        (next.waiting, state.waiting) = waiting.partition(|(_, event)| event.outlives_restart());
+        next.bytes = next.waiting.iter().map(|(waiting, _)| waiting.bytes).sum();
+        next.deepest = state.deepest;
+        state.is_closed = true;
         next.links = state.links.take_requests();
         drop(next);
         self.successor.get_or_init(|| Arc::downgrade(&successor));
@@ -287,16 +221,20 @@ impl Mailbox {
         self.successor.get()?.upgrade()
     }
 
-    /// Notes that the actor handles the event at this position. Returns `None` if it was terminated.
-    pub(crate) fn begin(&self, position: usize, now: Instant) -> Option<Waiting> {
+    /// Removes the next event that the actor takes, and notes that it is being handled. After `None`, the next push wakes
+    /// the host.
+    pub(super) fn begin(&self, intake: Intake, now: Instant) -> Option<(Waiting, Event)> {
         let mut state = lock(&self.state);
-        if state.is_terminating {
-            return None;
-        }
-        let event = state.waiting.remove(position)?;
-        state.bytes -= event.bytes;
-        state.activity.begin(&event, &self.pid, now);
-        Some(event)
+        let next = state.remove_next(intake);
+        state.is_awake = next.is_some();
+        let (waiting, event) = next?;
+        state.bytes -= waiting.bytes;
+        state.activity.begin(&waiting, &self.pid, now);
+        Some((waiting, event))
+    }
+
+    pub(super) fn is_terminating(&self) -> bool {
+        lock(&self.state).is_terminating
     }
 
     /// Notes that the actor has handled the event. Returns whether it flushes now, because that is due or no
@@ -312,12 +250,14 @@ impl Mailbox {
     }
 
     /// Closes the mailbox of an ended actor. Returns the actors that are to be told, and the events that waited.
-    pub(crate) fn close(&self, reason: &ExitReason) -> (Links, VecDeque<Waiting>) {
+    pub(crate) fn close(&self, reason: &ExitReason) -> (Links, VecDeque<(Waiting, Event)>) {
         // A crashed node closes its mailboxes before their actors end.
         let _ = self.ended.set(reason.clone());
         *lock(&self.recipient) = None;
         let mut state = lock(&self.state);
+        state.is_closed = true;
         state.bytes = 0;
+        state.held = 0;
         (take(&mut state.links), take(&mut state.waiting))
     }
 
@@ -331,7 +271,7 @@ impl Mailbox {
     }
 
     /// Has `linker` told when this actor ends. Returns the reason if it has ended already.
-    pub(crate) fn link(&self, linker: &Arc<Self>) -> Result<(), ExitReason> {
+    pub(crate) fn link(&self, linker: Linker<'_>) -> Result<(), ExitReason> {
         let mut state = lock(&self.state);
         if let Some(successor) = self.successor() {
             return successor.link(linker);
@@ -373,8 +313,8 @@ impl Mailbox {
     /// Returns the number of waiting events by kind.
     pub fn queued(&self) -> Queued {
         let mut queued = Queued::default();
-        for event in &lock(&self.state).waiting {
-            match event.kind {
+        for (waiting, _) in &lock(&self.state).waiting {
+            match waiting.kind {
                 Kind::Message => queued.messages += 1,
                 Kind::Http => queued.requests += 1,
                 _ => queued.dispatches += 1,
@@ -391,12 +331,33 @@ impl Mailbox {
     /// Returns copies of the first `limit` waiting events, and the number of all.
     pub fn waiting(&self, limit: usize) -> (Vec<Waiting>, usize) {
         let state = lock(&self.state);
-        let first = state.waiting.iter().take(limit).cloned().collect();
-        (first, state.waiting.len())
+        let first = state.waiting.iter().take(limit);
+        let first = first.map(|(waiting, _)| waiting.clone());
+        (first.collect(), state.waiting.len())
     }
 
     /// Reads or changes what introspection knows of the actor's work.
     pub fn activity<T>(&self, access: impl FnOnce(&mut Activity) -> T) -> T {
         access(&mut lock(&self.state).activity)
+    }
+}
+
+impl State {
+    fn remove_next(&mut self, intake: Intake) -> Option<(Waiting, Event)> {
+        match intake {
+            _ if self.is_terminating => None,
+            Intake::Nothing => None,
+            Intake::All => {
+                self.held = self.held.saturating_sub(1);
+                self.waiting.pop_front()
+            }
+            Intake::Held => {
+                let unchecked = self.waiting.range(self.held..);
+                self.held += unchecked
+                    .take_while(|(_, event)| !event.passes_hold())
+                    .count();
+                self.waiting.remove(self.held)
+            }
+        }
     }
 }

@@ -11,7 +11,7 @@ mod threads;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, RwLock};
+use std::sync::{Arc, Mutex, RwLock, Weak};
 
 use rand::rngs::StdRng;
 use runtime_core::{ActorId, Pid};
@@ -19,22 +19,22 @@ use thiserror::Error;
 use uuid::Uuid;
 
 pub use self::event_loop::run;
+pub(crate) use self::sending::Delivery;
 use self::shutdown::Shutdown;
 pub(crate) use self::threads::Threads;
 use crate::actors::filter::MessageFilter;
 use crate::actors::hooks::{Attach as _, Marker, NodeAttachments, Recorder, Sampler};
-use crate::actors::links::{ExitReason, LinkScope};
-use crate::actors::mailbox::{Event, Mailbox, Queued};
+use crate::actors::links::{ExitReason, LinkScope, Linker};
+use crate::actors::mailbox::{Mailbox, Queued};
+use crate::actors::open_requests::OpenRequests;
 use crate::actors::records::Drops;
 use crate::machine::limits::Limits;
 use crate::machine::metrics::registry::Registry;
 use crate::machine::metrics::{Counter, Metrics};
-use crate::machine::open_files;
 use crate::machine::platform::Platform;
 use crate::machine::sync::{lock, read, write};
 use crate::remote::bodies::Bodies;
-use crate::remote::places::Places;
-use crate::remote::{Identity, Peers};
+use crate::remote::{Admission, Identity, Peers};
 
 /// The reason why an actor was not spawned.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -69,38 +69,33 @@ pub(crate) struct Parts {
     /// With the port 0, the address follows from the identity.
     pub(crate) address: SocketAddr,
     pub(crate) identity: Identity,
-    pub(crate) require_peer_address_match: bool,
+    pub(crate) admission: Admission,
     pub(crate) limits: Limits,
     pub(crate) filter: Option<Arc<dyn MessageFilter>>,
     pub(crate) metrics: Metrics,
     pub(crate) attached: NodeAttachments,
 }
 
-pub(crate) struct Inner {
+pub(super) struct Inner {
     address: SocketAddr,
-    pub(crate) require_peer_address_match: bool,
-    pub(crate) connections_setting: &'static str,
     limits: Limits,
     platform: Arc<dyn Platform>,
-    pub(crate) threads: Arc<Threads>,
+    pub(super) threads: Arc<Threads>,
     shutdown: Shutdown,
     actors: RwLock<HashMap<ActorId, Arc<Mailbox>>>,
     /// Numbers given out by [`Node::next_id`], by prefix.
     last_ids: Mutex<HashMap<String, u64>>,
-    pub(crate) peers: Arc<Peers>,
-    /// The places of accepted connections.
-    pub(crate) places: Arc<Places>,
+    peers: Arc<Peers>,
     bodies: Arc<Bodies>,
     drops: Arc<Drops>,
+    pub(super) requests: Arc<OpenRequests>,
     filter: Option<Arc<dyn MessageFilter>>,
-    pub(crate) marker: Marker,
-    pub(crate) recorder: Option<Arc<dyn Recorder>>,
+    pub(super) marker: Marker,
+    pub(super) recorder: Option<Arc<dyn Recorder>>,
     metrics: Metrics,
-    pub(crate) slow_handlers: Counter,
-    pub(crate) requests_forgotten: Counter,
-    /// Times that a connection was not read because an actor's mailbox was full.
-    pub(crate) held_back: Counter,
-    pub(crate) attached: NodeAttachments,
+    pub(super) slow_handlers: Counter,
+    pub(super) requests_forgotten: Counter,
+    attached: NodeAttachments,
 }
 
 /// The actors behind one `host:port`. Clones refer to the same node.
@@ -118,7 +113,16 @@ pub(crate) struct Inner {
 /// The methods under the headings "Plumbing" are for daemons, adapters and tests.
 #[derive(Clone)]
 pub struct Node {
-    pub(crate) inner: Arc<Inner>,
+    pub(super) inner: Arc<Inner>,
+}
+
+/// A reference that doesn't keep a node.
+pub(crate) struct WeakNode(Weak<Inner>);
+
+impl WeakNode {
+    pub(crate) fn upgrade(&self) -> Option<Node> {
+        self.0.upgrade().map(|inner| Node { inner })
+    }
 }
 
 impl std::fmt::Debug for Node {
@@ -131,33 +135,32 @@ impl std::fmt::Debug for Node {
 impl Node {
     /// Creates a node that doesn't listen yet.
     pub(crate) fn assemble(parts: Parts, ports: Ports<'_>) -> Self {
-        let (identity, limits) = (parts.identity, parts.limits);
         let address = match parts.address.port() {
-            0 => identity.address(),
+            0 => parts.identity.address(),
             _ => parts.address,
         };
-        let has_threads = ports.platform.has_threads();
-        let connections = if has_threads {
-            limits.connections.min(open_files::max_connections())
-        } else {
-            limits.connections
-        };
-        let (threads, drops) = (Threads::new(has_threads), Drops::new(ports.metrics));
-        let (threads, drops) = (Arc::new(threads), Arc::new(drops));
+        let threads = Arc::new(Threads::new(ports.platform.has_threads()));
+        let drops = Arc::new(Drops::new(ports.metrics));
+        let limits = parts.limits;
         let inner = Inner {
             address,
-            require_peer_address_match: parts.require_peer_address_match,
-            connections_setting: ports.connections_setting,
             actors: RwLock::default(),
             last_ids: Mutex::default(),
+            requests: Arc::default(),
             shutdown: Shutdown::default(),
-            peers: Peers::new(address, identity, &limits, &ports, &threads, &drops),
-            places: Places::new(connections, ports.metrics),
+            peers: Peers::new(
+                address,
+                parts.identity,
+                parts.admission,
+                &limits,
+                &ports,
+                &threads,
+                &drops,
+            ),
             bodies: Bodies::new(&limits, ports.metrics),
             marker: Marker::new(ports.recorder.clone().map(|it| it as Arc<dyn Sampler>)),
             slow_handlers: ports.metrics.counter("runtime/slow_handlers"),
             requests_forgotten: ports.metrics.counter("runtime/open_requests_forgotten"),
-            held_back: ports.metrics.counter("runtime/connections_held_back"),
             recorder: ports.recorder,
             platform: ports.platform,
             metrics: parts.metrics,
@@ -170,7 +173,9 @@ impl Node {
         let node = Self {
             inner: Arc::new(inner),
         };
-        node.inner.peers.attach(&node);
+        node.inner
+            .peers
+            .attach(WeakNode(Arc::downgrade(&node.inner)));
         node
     }
 
@@ -206,13 +211,26 @@ impl Node {
     /// Returns the number of connections that the node accepts. The limit on open files can make it
     /// lower than that in [`Self::limits`].
     pub fn max_connections(&self) -> usize {
-        self.inner.places.limit()
+        self.inner.peers.accepted_places.limit()
     }
 
     /// Returns the connections to other nodes.
     #[doc(hidden)]
     pub fn peers(&self) -> &Peers {
         &self.inner.peers
+    }
+
+    pub(crate) fn shared_peers(&self) -> &Arc<Peers> {
+        &self.inner.peers
+    }
+
+    pub(crate) fn threads(&self) -> &Threads {
+        &self.inner.threads
+    }
+
+    /// Returns the state of the layers above the core.
+    pub(crate) fn attached(&self) -> &NodeAttachments {
+        &self.inner.attached
     }
 
     /// Returns the messages that were dropped.
@@ -309,13 +327,13 @@ impl Node {
         }
     }
 
-    pub(crate) fn link(&self, linker: &Arc<Mailbox>, peer: &Pid, scope: LinkScope) {
+    pub(crate) fn link(&self, linker: Linker<'_>, peer: &Pid, scope: LinkScope) {
         if peer.address != self.address() {
             return self.inner.peers.link(linker, peer, scope);
         }
         let linked = self.find(peer.id.as_str()).ok_or(ExitReason::Unknown);
         if let Err(reason) = linked.and_then(|it| it.link(linker)) {
-            linker.push("exited", Event::Exited(peer.clone(), reason));
+            linker.tell_exited(peer.clone(), reason);
         }
     }
 

@@ -3,18 +3,17 @@
 use std::fmt;
 use std::sync::Arc;
 
-use runtime_core::libprocess::Incoming;
-use runtime_core::{ActorId, Message as _, Pid};
+use runtime_core::Message as _;
+use runtime_core::libprocess::{Correlation, Envelope, Incoming};
 use serde::{Deserialize, Serialize};
 
 use crate::actors::mailbox::Mailbox;
 use crate::actors::node::Node;
 use crate::actors::records::{Reason, clip};
-use crate::actors::request::is_request;
-use crate::actors::request::{AskError, Failed};
+use crate::actors::request::AskError;
 use crate::remote::Origin;
 
-/// The news that a message was not taken. Its sender gets it from the receiver's pid, if it declares it.
+/// Reports a rejected message to senders that declare it. It comes from the receiver's pid.
 ///
 /// ```
 /// use runtime::{Actor, Declaration, ExitReason, Node, Placement, Refusal, Refused, World};
@@ -83,48 +82,41 @@ impl Node {
     pub(crate) fn refuse(
         &self,
         origin: Option<&Origin>,
-        sender: &Pid,
-        receiver: &Pid,
+        envelope: &Envelope,
         name: &str,
         reason: &Reason,
     ) {
         let reason = match reason {
             _ if name == Refused::NAME => return,
-            // The response is late. Its sender can do nothing about that.
-            Reason::NoSuchActor if is_request(receiver.id.as_str()) => return,
-            // The request's link tells why there is no such actor.
-            Reason::NoSuchActor if is_request(sender.id.as_str()) => return,
+            // A request's link tells why there is no such actor.
+            Reason::NoSuchActor if envelope.correlation != Correlation::None => return,
             Reason::NoSuchActor => Refusal::NoSuchActor,
             Reason::Undecodable(why) => Refusal::Unreadable(clip(why).to_owned()),
             _ => Refusal::UnknownMessage,
         };
-        if is_request(receiver.id.as_str()) {
-            let why = match &reason {
-                Refusal::Unreadable(why) => why.clone(),
-                _ => format!("it is an unexpected {}", clip(name)),
-            };
-            let error = AskError::UnreadableResponse(sender.clone(), why);
-            self.send_local_unfiltered(sender, receiver, Failed(error));
-        }
         let name = clip(name).to_owned();
         let refused = Refused { name, reason };
         match origin {
-            Some(origin) => (self.peers()).send_refusal(origin, receiver, sender, &refused),
-            None if sender.address == self.address() => self.tell(receiver, &sender.id, refused),
+            Some(origin) => (self.peers()).send_refusal(origin, &envelope.reply(), &refused),
+            None if envelope.from.address == self.address() => self.tell(envelope.reply(), refused),
             None => {}
         }
     }
 
-    /// Lists a message that another node has refused, and tells its sender.
-    pub(crate) fn take_refusal(&self, receiver: &Pid, sender: &ActorId, refused: Refused) {
+    /// Lists a message that another node has refused, and tells its sender. `envelope` is that of the refusal.
+    pub(crate) fn take_refusal(&self, envelope: Envelope, refused: Refused) {
         let reason = match &refused.reason {
             Refusal::NoSuchActor => Reason::NoSuchActor,
             Refusal::UnknownMessage => Reason::NobodyTakesIt,
             Refusal::Unreadable(why) => Reason::Undecodable(why.clone()),
         };
-        let (to, from) = (receiver.to_string(), self.pid(sender.clone()));
-        self.dropped(&to, clip(&refused.name), &from, reason);
-        self.tell(receiver, sender, refused);
+        self.dropped(
+            &envelope.from.to_string(),
+            clip(&refused.name),
+            &envelope.to,
+            reason,
+        );
+        self.tell(envelope, refused);
     }
 
     /// Returns the mailbox that a message may have filled, if it is a refusal. Its connection must wait for room there.
@@ -133,12 +125,16 @@ impl Node {
         self.find(message.to.as_str()).filter(|_| is_refusal)
     }
 
-    /// Gives a refusal to an actor of this node that declares it.
-    fn tell(&self, receiver: &Pid, sender: &ActorId, refused: Refused) {
-        if let Some(mailbox) = self.find(sender.as_str())
+    /// Ends a refused request, or gives the refusal to an actor of this node that declares it.
+    fn tell(&self, envelope: Envelope, refused: Refused) {
+        if let Some(number) = envelope.response() {
+            if let Some(tell) = self.inner.requests.end(number) {
+                tell(Err(AskError::Refused(envelope.from, refused.reason)));
+            }
+        } else if let Some(mailbox) = self.find(envelope.to.id.as_str())
             && (mailbox.declared.messages.iter()).any(|(name, _)| *name == Refused::NAME)
         {
-            self.send_unfiltered(receiver, &mailbox.pid, refused);
+            self.send_unfiltered(&envelope.from, &mailbox.pid, refused);
         }
     }
 }

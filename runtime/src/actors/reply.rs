@@ -4,12 +4,12 @@ use std::fmt;
 use std::sync::Arc;
 
 use runtime_core::Pid;
+use runtime_core::libprocess::{Correlation, Envelope};
 use tokio::sync::watch;
 
 use crate::actors::actor::{Actor, Declaration};
 use crate::actors::context::Context;
-use crate::actors::hooks::ServeRequests as _;
-use crate::actors::request::is_request;
+use crate::actors::hooks::{ServeRequests as _, mark};
 use crate::actors::request::{NoResponse, Request};
 
 /// Sends a response to its asker: an actor, or an HTTP client.
@@ -51,7 +51,7 @@ impl<T> fmt::Debug for Reply<T> {
 }
 
 impl<A: Actor> Declaration<A> {
-    /// Handles [requests](Request) of type `R`. The handler returns the response.
+    /// Handles [requests](Request) of type `R`. The handler gets the asker's pid, and returns the response.
     ///
     /// With the feature `http`, clients such as curl can post the request's JSON to `/<actor>/<name>`, and get the
     /// response's JSON.
@@ -65,9 +65,9 @@ impl<A: Actor> Declaration<A> {
         self.serve_request::<R>(help, move |actor, from, request, respond, context| {
             respond(shared(actor, from, request, context));
         });
-        self.on(help, move |actor, from, request: R, context| {
+        self.on_asked(help, move |actor, from, request: R, context| {
             let response = handler(actor, from, request, context);
-            context.send(from, response);
+            context.post(context.reply_envelope(from), response);
         })
     }
 
@@ -117,7 +117,7 @@ impl<A: Actor> Declaration<A> {
         self.serve_request::<R>(help, move |actor, from, request, respond, context| {
             shared(actor, from, request, Reply::new(respond), context);
         });
-        self.on(help, move |actor, from, request: R, context| {
+        self.on_asked(help, move |actor, from, request: R, context| {
             let reply = context.reply_to::<R>(from);
             handler(actor, from, request, reply, context);
         })
@@ -134,18 +134,33 @@ impl<A: Actor> Context<'_, A> {
         self.run(reply.settled(), |_, _, context| context.core.holds -= 1);
     }
 
+    /// Returns the envelope of the response to the present message.
+    pub(super) fn reply_envelope(&self, asker: &Pid) -> Envelope {
+        Envelope {
+            from: self.me().clone(),
+            to: asker.clone(),
+            correlation: (self.core.request).map_or(Correlation::None, Correlation::Response),
+        }
+    }
+
     /// Creates the reply to an actor's request.
     fn reply_to<R: Request>(&mut self, asker: &Pid) -> Reply<R::Response> {
-        let (node, me, to) = (self.node().clone(), self.me().clone(), asker.clone());
-        let respond = move |response: R::Response| node.send(&me, &to, response);
-        let (reply, asker) = (Reply::new(Box::new(respond)), asker.clone());
+        let envelope = self.reply_envelope(asker);
+        let respond = {
+            let node = self.node().clone();
+            let envelope = envelope.clone();
+            move |response: R::Response| node.post(envelope, response)
+        };
+        let reply = Reply::new(Box::new(respond));
         // The notice of a dropped reply is an event, so that a panic which drops it reports its own reason instead.
-        let settled = reply.settled();
-        self.start_call(R::NAME, false, settled, move |_, is_sent, context| {
-            context.core.close_request(&asker);
-            if !is_sent && is_request(asker.id.as_str()) {
-                context.send(&asker, NoResponse(None));
-            }
+        // It belongs to no trace, whose critical path it would otherwise take.
+        mark::within(None, || {
+            self.start_call(R::NAME, false, reply.settled(), |_, is_sent, context| {
+                context.core.note_answer(&envelope);
+                if !is_sent && envelope.response().is_some() {
+                    context.post(envelope, NoResponse(None));
+                }
+            });
         });
         reply
     }

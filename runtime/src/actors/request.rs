@@ -1,23 +1,29 @@
 //! Requests: messages with a typed response and a timeout.
 //!
-//! As in libprocess, each request is sent in the name of a short-lived actor, which receives the response. So
-//! the wire needs no request IDs, and a late response can't be taken for that of another request.
+//! A request is a message with a random number. Its response has the same number, and goes straight into the asker's
+//! mailbox. So it keeps its place among the responder's other messages.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use runtime_core::libprocess::{CALLER, Correlation, Envelope, RequestNumber};
 use runtime_core::units::DurationText;
-use runtime_core::{ActorId, Message, Pid};
+use runtime_core::{Message, Pid};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tokio::sync::oneshot;
-use tokio::time::Instant;
-use uuid::Uuid;
+use tokio::time::{Instant, sleep_until, timeout_at};
+use tracing::debug;
 
-use crate::actors::actor::{Actor, Declaration};
+use crate::actors::actor::Actor;
 use crate::actors::context::Context;
-use crate::actors::links::{ExitReason, LinkScope};
-use crate::actors::node::{Node, Placement};
-use crate::actors::refusal::{Refusal, Refused};
+use crate::actors::event::{Answer, Event};
+use crate::actors::links::{ExitReason, LinkScope, Linker};
+use crate::actors::node::Node;
+use crate::actors::open_requests::{RequestGuard, Tell};
+use crate::actors::records::{Pending, Reason, clip};
+use crate::actors::refusal::Refusal;
+use crate::machine::limits::MAX_DELAY;
 
 /// A message that has a response. Send it with [`Context::ask`] or [`Node::ask`].
 ///
@@ -54,25 +60,6 @@ pub enum AskError {
     UnreadableResponse(Pid, String),
 }
 
-/// Returns whether a name is that of the actor that awaits the response to one request.
-pub(crate) fn is_request(name: &str) -> bool {
-    let uuid = name.strip_prefix("request-");
-    uuid.is_some_and(|it| Uuid::try_parse(it).is_ok())
-}
-
-/// Tells the actor of a request that no response will come.
-pub(crate) struct Failed(pub(crate) AskError);
-
-runtime_core::local_message!(Failed = "runtime.Failed");
-
-/// Ends an actor with [`AskError::NoPort`] if it is that of a request.
-pub(crate) fn fail_without_port(node: &Node, id: &ActorId) {
-    if is_request(id.as_str()) && node.find(id.as_str()).is_some() {
-        let pid = node.pid(id.clone());
-        node.send_local_unfiltered(&pid, &pid, Failed(AskError::NoPort));
-    }
-}
-
 /// Tells an asker that no response will come: its reply was dropped, or a supervised actor has ended for this reason.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct NoResponse(pub(crate) Option<ExitReason>);
@@ -81,7 +68,7 @@ runtime_core::message!(NoResponse = "runtime.NoResponse");
 
 impl<A: Actor> Context<'_, A> {
     /// Sends a request at most once, and calls `then` with its response or an error, within `timeout`. The
-    /// actor handles other events meanwhile.
+    /// actor handles other events meanwhile. The response keeps its place among the receiver's other messages to this actor.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -115,9 +102,40 @@ impl<A: Actor> Context<'_, A> {
         timeout: Duration,
         then: impl FnOnce(&mut A, Result<R::Response, AskError>, &mut Context<'_, A>) + Send + 'static,
     ) {
-        let uuid = self.uuid();
-        let response = ask(self.node(), uuid, to, request, timeout);
-        self.run_as(R::NAME, response, then);
+        let key = self.core.next_key();
+        let mailbox = Arc::clone(&self.core.mailbox);
+        let tell = move |answer: Answer| {
+            let name = if answer.is_ok() {
+                R::Response::NAME
+            } else {
+                R::NAME
+            };
+            mailbox.push(name, Event::Answer(key, answer));
+        };
+        let number = RequestNumber(self.uuid());
+        let guard = self
+            .node()
+            .send_request(number, self.me(), to, request, Box::new(tell));
+        let deadline = Instant::now() + timeout.min(MAX_DELAY);
+        let timer = async move {
+            sleep_until(deadline).await;
+            drop(guard);
+            Event::Answer(key, Err(AskError::TimedOut(timeout)))
+        };
+        let pending = Pending {
+            name: R::NAME,
+            since: std::time::Instant::now(),
+            delay: None,
+            is_work: true,
+        };
+        let then = |actor: &mut A, answer, context: &mut Context<'_, A>| {
+            let outcome = context.node().read_answer(answer);
+            if let Err(error) = &outcome {
+                debug!(asker = %context.me(), "the request {} has failed: {error}", R::NAME);
+            }
+            then(actor, outcome, context);
+        };
+        self.core.start_request(pending, to, Box::new(then), timer);
     }
 }
 
@@ -134,106 +152,73 @@ impl Node {
         request: R,
         timeout: Duration,
     ) -> Result<R::Response, AskError> {
-        let (began, timed_out) = (Instant::now(), AskError::TimedOut(timeout));
-        let needs_room = to.address != self.address() && !self.has_room(to);
-        if needs_room && tokio::time::timeout(timeout, self.room(to)).await.is_err() {
-            return Err(timed_out);
+        let deadline = Instant::now() + timeout.min(MAX_DELAY);
+        let timed_out = |_| AskError::TimedOut(timeout);
+        if to.address != self.address() {
+            timeout_at(deadline, self.room(to))
+                .await
+                .map_err(timed_out)?;
         }
-        let left = timeout.saturating_sub(began.elapsed());
-        match ask(self, self.uuid(), to, request, left).await {
-            Err(AskError::TimedOut(_)) => Err(timed_out),
-            outcome => outcome,
-        }
+        let (sender, answer) = oneshot::channel();
+        // The caller may have stopped waiting.
+        let tell = Box::new(|answer| _ = sender.send(answer));
+        let number = RequestNumber(self.uuid());
+        let _guard = self.send_request(number, &self.pid(CALLER), to, request, tell);
+        let answer = timeout_at(deadline, answer).await.map_err(timed_out)?;
+        self.read_answer(answer.unwrap_or(Err(AskError::TimedOut(timeout))))
     }
-}
 
-/// The response to a request, or the reason why there is none.
-type Outcome<R> = Result<<R as Request>::Response, AskError>;
-
-/// Sends a request now, in the name of a new actor. The future waits for the outcome.
-fn ask<R: Request>(
-    node: &Node,
-    uuid: Uuid,
-    to: &Pid,
-    request: R,
-    timeout: Duration,
-) -> impl Future<Output = Outcome<R>> + use<R> {
-    let (sender, outcome) = oneshot::channel();
-    let from = node.pid(format!("request-{uuid}").as_str());
-    // A random name is never in use.
-    if let Ok(it) = node.spawn(
-        from.id.clone(),
-        Requester::<R>(Some(sender)),
-        Placement::Here,
-    ) {
+    /// Sends a request. Its end is told once, while the guard lives.
+    fn send_request(
+        &self,
+        number: RequestNumber,
+        asker: &Pid,
+        to: &Pid,
+        request: impl Request,
+        tell: Tell,
+    ) -> RequestGuard {
+        let guard = self.inner.requests.open(number, asker, to, tell);
         // The link comes first, so that it learns of a panic that the request causes.
-        node.link(&it.mailbox, to, LinkScope::Actor);
-        if node.peers().cannot_answer(to.address) {
-            fail_without_port(node, &from.id);
+        self.link(Linker::Request(&guard.request), to, LinkScope::Actor);
+        if self.peers().cannot_answer(to.address) {
+            guard.request.fail(AskError::NoPort);
         } else {
-            node.send(&from, to, request);
+            let envelope = Envelope {
+                from: asker.clone(),
+                to: to.clone(),
+                correlation: Correlation::Request(number),
+            };
+            self.post(envelope, request);
         }
-    }
-    let (requester, to) = (EndOnDrop(node.clone(), from), to.clone());
-    async move {
-        let _requester = requester;
-        match tokio::time::timeout(timeout, outcome).await {
-            Ok(Ok(result)) => result,
-            // This node has shut down.
-            Ok(Err(_)) => Err(AskError::Exited(to, ExitReason::ConnectionLost)),
-            Err(_) => Err(AskError::TimedOut(timeout)),
+        if self.is_shutting_down() {
+            guard.request.fail_by_exit(ExitReason::ConnectionLost);
         }
+        guard
     }
-}
 
-/// Ends an actor when it is dropped.
-pub(crate) struct EndOnDrop(pub(crate) Node, pub(crate) Pid);
-
-impl Drop for EndOnDrop {
-    fn drop(&mut self) {
-        self.0.terminate(&self.1);
-    }
-}
-
-/// The actor that waits for the response to one request.
-struct Requester<R: Request>(Option<oneshot::Sender<Outcome<R>>>);
-
-impl<R: Request> Requester<R> {
-    fn finish(&mut self, outcome: Outcome<R>, context: &mut Context<'_, Self>) {
-        if let Some(sender) = self.0.take() {
-            // The timeout may have passed.
-            let _ = sender.send(outcome);
-        }
-        context.stop();
-    }
-}
-
-impl<R: Request> Actor for Requester<R> {
-    const KIND: &'static str = "request";
-
-    fn declare(declaration: &mut Declaration<Self>) {
-        declaration.on::<R::Response>("The response.", |requester, _, response, context| {
-            requester.finish(Ok(response), context);
-        });
-        declaration.on(
-            "Its absence.",
-            |requester, from, NoResponse(end), context| {
-                let error = match end {
-                    Some(reason) => AskError::Exited(from.clone(), reason),
-                    None => AskError::NoResponse(from.clone()),
-                };
-                requester.finish(Err(error), context);
+    /// Decodes a response. The responder is told if it can't be read.
+    fn read_answer<M: Message>(&self, answer: Answer) -> Result<M, AskError> {
+        let (name, letter) = answer?;
+        let origin = letter.origin.as_ref();
+        let responder = letter.envelope.from.clone();
+        let reason = match &*name {
+            NoResponse::NAME => match letter.body.open(origin) {
+                Ok(NoResponse(Some(reason))) => return Err(AskError::Exited(responder, reason)),
+                Ok(NoResponse(None)) => return Err(AskError::NoResponse(responder)),
+                Err(reason) => reason,
             },
-        );
-        declaration.on("A refusal.", |requester, from, it: Refused, context| {
-            requester.finish(Err(AskError::Refused(from.clone(), it.reason)), context);
-        });
-        declaration.on_local("A failure.", |requester, _, Failed(error), context| {
-            requester.finish(Err(error), context);
-        });
-    }
-
-    fn exited_with(&mut self, peer: &Pid, reason: ExitReason, context: &mut Context<'_, Self>) {
-        self.finish(Err(AskError::Exited(peer.clone(), reason)), context);
+            name if name == M::NAME => match letter.body.open(origin) {
+                Ok(response) => return Ok(response),
+                Err(reason) => reason,
+            },
+            _ => Reason::NobodyTakesIt,
+        };
+        let why = match &reason {
+            Reason::Undecodable(why) => clip(why).to_owned(),
+            _ => format!("it is an unexpected {}", clip(&name)),
+        };
+        self.refuse(origin, &letter.envelope, &name, &reason);
+        self.dropped(letter.envelope.to.id.as_str(), &name, &responder, reason);
+        Err(AskError::UnreadableResponse(responder, why))
     }
 }

@@ -8,16 +8,16 @@ use std::time::Duration;
 
 use runtime_core::units::DurationText;
 use runtime_core::{ActorId, Pid};
-use tracing::{error, warn};
 
 use crate::actors::actor::{Actor, Declaration};
 use crate::actors::address::Address;
 use crate::actors::context::{Context, Timer};
+use crate::actors::event::{Build, Signal};
 use crate::actors::family::{Family, Ownership};
 use crate::actors::handle::Handle;
 use crate::actors::links::ExitReason;
-use crate::actors::mailbox::{Build, Event};
 use crate::actors::node::{Node, Placement, SpawnError};
+use crate::machine::log::{error, warn};
 use crate::machine::sync::lock;
 
 /// The rules by which a supervisor restarts its actor.
@@ -290,7 +290,7 @@ impl<A: Actor> Supervisor<A> {
             show(context, Some(trouble));
             self.family.is_given_up.store(true, Ordering::SeqCst);
             self.tell_parent(context);
-            return self.child.mailbox.signal(Event::Restart(Err(reason)));
+            return self.child.mailbox.signal(Signal::Restart(Err(reason)));
         }
         let delay = self.restarts.delay(count);
         self.count += 1;
@@ -329,7 +329,7 @@ impl<A: Actor> Supervisor<A> {
                 }
             }
         });
-        self.child.mailbox.signal(Event::Restart(Ok(build)));
+        self.child.mailbox.signal(Signal::Restart(Ok(build)));
         self.recovery = Some(context.after(self.restarts.forget_after, Self::forget));
     }
 

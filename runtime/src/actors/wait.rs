@@ -6,7 +6,6 @@ use tokio::sync::oneshot;
 use crate::actors::actor::{Actor, Declaration};
 use crate::actors::context::Context;
 use crate::actors::node::{Node, Placement};
-use crate::actors::request::EndOnDrop;
 
 impl Node {
     /// Waits until a [link](Context::link) to an actor would end. [`Handle::ended`](crate::Handle::ended) also
@@ -29,6 +28,15 @@ impl Node {
             let _waiter = EndOnDrop(self.clone(), waiter.pid().clone());
             let _ = ended.await;
         }
+    }
+}
+
+/// Ends an actor when it is dropped.
+struct EndOnDrop(Node, Pid);
+
+impl Drop for EndOnDrop {
+    fn drop(&mut self) {
+        self.0.terminate(&self.1);
     }
 }
 

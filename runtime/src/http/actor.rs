@@ -75,7 +75,7 @@ fn read_json<M: Message>(http: &Request, context: &Context<'_, impl Actor>) -> R
             http.method().name(),
         ));
     }
-    if context.node().checks_senders() {
+    if context.node().attached().network.checks_senders() {
         let text = "This node takes messages only from nodes with a certificate.\n";
         return Err(Response::text(403, text));
     }

@@ -8,10 +8,10 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, Weak};
 use std::task::{Context, Poll};
 
+use crate::machine::log::warn;
 use crate::machine::sync::lock;
 use bytes::Bytes;
 use futures_core::Stream;
-use tracing::warn;
 
 use crate::machine::metrics::{Counter, Metrics};
 

@@ -19,14 +19,14 @@ use actix_web::dev::AppConfig;
 use actix_web::http::{StatusCode, Version};
 use actix_web::{HttpRequest, HttpResponse, web};
 use bytes::BytesMut;
-use runtime_core::libprocess::{Incoming, parse_sender};
+use runtime_core::libprocess::{Envelope, Incoming, parse_sender};
 use runtime_core::{ActorId, Codec, percent};
 use tokio::io::AsyncReadExt as _;
 use tokio::sync::oneshot;
 use tokio_util::io::ReaderStream;
 use tracing::debug;
 
-use crate::actors::node::Node;
+use crate::actors::node::{Delivery, Node};
 use crate::http::access::Access;
 use crate::http::answers::LARGE_BYTES;
 use crate::http::body;
@@ -38,6 +38,7 @@ use crate::http::request::{Method, Request};
 use crate::http::response::{Body, Responder, Response};
 use crate::http::site::{Target, route};
 use crate::http::upload::{self, Upload};
+use crate::remote::Origin;
 
 /// Size from which responses are compressed.
 const GZIP_BYTES: u64 = 1024;
@@ -145,20 +146,14 @@ async fn respond(
     if let Some(response) = message(node, &request, exchange).await {
         return response;
     }
-    if let Some(response) = node.inner.attached.http.site.intercepted(&request) {
+    if let Some(response) = node.http().site.intercepted(&request) {
         return response;
     }
     let path = request.target.split('?').next().unwrap_or_default();
-    let delegate = node.inner.attached.http.delegate.as_ref();
-    let target = route(&node.inner.attached.http.site, node, delegate, path);
+    let delegate = node.http().delegate.as_ref();
+    let target = route(&node.http().site, node, delegate, path);
     let (access, endpoint) = (target.access(request.method()), target.endpoint());
-    match node
-        .inner
-        .attached
-        .http
-        .site
-        .admit((access, &endpoint), &request)
-    {
+    match node.http().site.admit((access, &endpoint), &request) {
         Ok(principal) => request.principal = principal,
         Err(refusal) => return refusal,
     }
@@ -191,13 +186,7 @@ async fn withdrawal(
 ) -> Response {
     loop {
         tokio::time::sleep(ADMISSION_INTERVAL).await;
-        if let Err(refusal) = node
-            .inner
-            .attached
-            .http
-            .site
-            .admit((access, &endpoint), &request)
-        {
+        if let Err(refusal) = node.http().site.admit((access, &endpoint), &request) {
             return refusal;
         }
     }
@@ -205,7 +194,7 @@ async fn withdrawal(
 
 /// Has the endpoint of an admitted request respond.
 async fn serve(node: &Node, target: Target, mut request: Request) -> Response {
-    if let Some(preparation) = node.inner.attached.http.site.preparation(&target) {
+    if let Some(preparation) = node.http().site.preparation(&target) {
         preparation.await;
     }
     let cause = request.header("traceparent").and_then(Mark::parse);
@@ -246,18 +235,14 @@ async fn serve(node: &Node, target: Target, mut request: Request) -> Response {
 
 /// Returns the refusal of a request that comes from a foreign web page, or the answer to a preflight.
 fn check_origin(node: &Node, request: &Request) -> Option<Response> {
-    let settings = read(&node.inner.attached.http.settings);
-    origin::refusal(
-        request,
-        node.inner.attached.http.hostname.as_deref(),
-        &settings,
-    )
-    .or_else(|| settings.allowed_origins.preflight(request))
+    let settings = read(&node.http().settings);
+    origin::refusal(request, node.http().hostname.as_deref(), &settings)
+        .or_else(|| settings.allowed_origins.preflight(request))
 }
 
 fn responder(node: &Node, request: &Request) -> (Responder, oneshot::Receiver<Response>) {
     let held = node.bodies().hold();
-    Responder::new(request.peer, &node.inner.attached.http.streams, held)
+    Responder::new(request.peer, &node.http().streams, held)
 }
 
 async fn await_response(response: oneshot::Receiver<Response>) -> Response {
@@ -296,16 +281,19 @@ async fn message(node: &Node, request: &Request, exchange: &Exchange) -> Option<
         traceparent: request.header("traceparent").map(Box::from),
         body: request.body.clone(),
     };
-    if let Err(reason) = node.check_message(exchange.certificate.as_deref(), &message) {
+    let network = &node.attached().network;
+    if let Err(reason) = network.check_message(exchange.certificate.as_deref(), &message) {
         return Some(Response::text(403, reason));
     }
     let Some(sender) = incoming::sender(node, &message.from, peer).await else {
         return Some(Response::text(400, BAD_SENDER));
     };
-    let Some(mailbox) = incoming::deliver(node, sender, message, peer.ip()) else {
-        return Some(Response::not_found());
-    };
-    incoming::wait_for_room(node, &mailbox).await;
+    let envelope = Envelope::read(sender, node.pid(message.to.clone()));
+    match incoming::deliver_from(node, envelope, message, Origin::one_way(peer.ip())) {
+        Delivery::Queued(mailbox) => incoming::wait_for_room(node, &mailbox).await,
+        Delivery::Answered => {}
+        Delivery::Dropped => return Some(Response::not_found()),
+    }
     Some(Response::empty(202))
 }
 
@@ -320,15 +308,13 @@ async fn write(
     let mut read_permit = None;
     if let Body::Chunks(chunks) = &mut response.body {
         match node
-            .inner
-            .attached
-            .http
+            .http()
             .readers
             .admit(request.peer.map(|peer| peer.ip()))
         {
             Ok(permit) => {
                 read_permit = Some(permit);
-                node.inner.attached.http.readers.start_writing(node, chunks);
+                node.http().readers.start_writing(node, chunks);
             }
             Err(refusal) => response = refusal,
         }
@@ -342,8 +328,7 @@ async fn write(
     if let Some(callback) = jsonp {
         response = response.into_script(callback);
     }
-    let response =
-        (read(&node.inner.attached.http.settings).allowed_origins).share(&request, response);
+    let response = (read(&node.http().settings).allowed_origins).share(&request, response);
     let status = StatusCode::from_u16(response.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let mut builder = HttpResponse::build(status);
     for (name, value) in response.headers {
@@ -362,8 +347,8 @@ async fn write(
     let mut answer = match response.body {
         Body::Full(bytes) if bytes.len() >= LARGE_BYTES => {
             let length = bytes.len() as u64;
-            let max_bytes = read(&node.inner.attached.http.settings).max_answer_bytes;
-            let parts = node.inner.attached.http.answers.add(bytes, max_bytes);
+            let max_bytes = read(&node.http().settings).max_answer_bytes;
+            let parts = node.http().answers.add(bytes, max_bytes);
             builder.body(SizedStream::<_>::new(length, parts))
         }
         Body::Full(bytes) => builder.body(bytes),

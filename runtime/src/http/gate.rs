@@ -236,13 +236,7 @@ impl Gate {
             return Poll::Pending;
         }
         ready!(self.head_timeout.poll(self.node.limits().head_time, cx));
-        self.node
-            .inner
-            .attached
-            .http
-            .slow_clients
-            .slow_head
-            .increment();
+        self.node.http().slow_clients.slow_head.increment();
         let text = "a request's head did not arrive in time";
         Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, text)))
     }
@@ -258,13 +252,7 @@ impl Gate {
             return result;
         }
         ready!(self.write_timeout.poll(self.node.limits().write_time, cx));
-        self.node
-            .inner
-            .attached
-            .http
-            .slow_clients
-            .slow_reader
-            .increment();
+        self.node.http().slow_clients.slow_reader.increment();
         let text = "the client does not read its response";
         Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, text)))
     }

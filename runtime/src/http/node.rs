@@ -1,5 +1,6 @@
 //! The state that HTTP adds to a node, and its methods.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, RwLock};
 
 use runtime_core::ActorId;
@@ -20,6 +21,8 @@ pub(crate) struct HttpState {
     pub(super) delegate: Option<ActorId>,
     pub(super) hostname: Option<String>,
     pub(crate) site: Site,
+    /// Whether the node has a [guard](Node::guard).
+    pub(crate) is_guarded: Arc<AtomicBool>,
     pub(super) settings: RwLock<Settings>,
     pub(super) streams: Arc<Streams>,
     pub(super) answers: Arc<Answers>,
@@ -38,6 +41,7 @@ impl HttpState {
             delegate,
             hostname,
             site: Site::default(),
+            is_guarded: Arc::default(),
             settings: RwLock::default(),
             streams: Streams::new(limits, metrics),
             answers: Answers::new(metrics),
@@ -51,7 +55,7 @@ impl HttpState {
 impl Node {
     /// Replaces the settings of the HTTP server.
     pub fn configure_http(&self, settings: Settings) {
-        *write(&self.inner.attached.http.settings) = settings;
+        *write(&self.http().settings) = settings;
     }
 
     /// Calls `interceptor` for each HTTP request except messages. If it returns a response, the
@@ -60,17 +64,13 @@ impl Node {
         &self,
         interceptor: impl Fn(&Request) -> Option<Response> + Send + Sync + 'static,
     ) {
-        self.inner
-            .attached
-            .http
-            .site
-            .intercept(Arc::new(interceptor));
+        self.http().site.intercept(Arc::new(interceptor));
     }
 
     /// Gives an endpoint all requests whose paths `takes` selects, also those for actors and for built-in endpoints. That
     /// makes the node a reverse proxy. Its [guard](Self::guard) knows the endpoint by `name`.
     pub fn divert(&self, name: &'static str, takes: fn(&str) -> bool, published: Published) {
-        *write(&self.inner.attached.http.site.diversion) = Some(Diversion {
+        *write(&self.http().site.diversion) = Some(Diversion {
             name,
             takes,
             published,
@@ -84,11 +84,7 @@ impl Node {
         F: Future<Output = ()> + Send + 'static,
     {
         let boxed = move |endpoint: &str| prepare(endpoint).map(|it| Box::pin(it) as _);
-        self.inner
-            .attached
-            .http
-            .site
-            .set_preparation(Arc::new(boxed));
+        self.http().site.set_preparation(Arc::new(boxed));
     }
 
     /// Lets `guard` decide about each HTTP request except messages. It gets the name of the endpoint, such as
@@ -102,12 +98,17 @@ impl Node {
         + Sync
         + 'static,
     ) {
-        self.inner.attached.http.site.set_guard(Arc::new(guard));
+        self.http().is_guarded.store(true, Ordering::Relaxed);
+        self.http().site.set_guard(Arc::new(guard));
+    }
+
+    pub(crate) fn http(&self) -> &HttpState {
+        &self.attached().http
     }
 
     /// Removes the published endpoints, which refer back to the node.
     pub(crate) fn remove_endpoints(&self) {
-        self.inner.attached.http.site.clear();
+        self.http().site.clear();
         for mailbox in self.mailboxes() {
             write(&mailbox.declared.attached.endpoints.published).clear();
         }

@@ -36,7 +36,7 @@ impl Node {
         responder: Responder,
         compute: impl FnOnce() -> Response + Send + 'static,
     ) {
-        let readers = &self.inner.attached.http.readers;
+        let readers = &self.http().readers;
         let client = responder.peer().map(|peer| peer.ip());
         let read = match readers.admit(client) {
             Ok(read) => read,

@@ -9,12 +9,12 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker};
 
 use crate::machine::limits::FAIR_SHARE;
+use crate::machine::log::warn;
 use crate::machine::sync::lock;
 use bytes::Bytes;
 use futures_core::Stream;
 use thiserror::Error;
 use tokio::sync::watch;
-use tracing::warn;
 
 use crate::machine::limits::Limits;
 use crate::machine::metrics::{Counter, Metrics};

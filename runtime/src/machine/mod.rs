@@ -2,6 +2,7 @@
 //! metrics. It knows no actors.
 
 pub mod limits;
+pub(crate) mod log;
 pub mod metrics;
 pub mod open_files;
 pub(crate) mod platform;

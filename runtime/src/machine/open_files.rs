@@ -6,7 +6,8 @@
 use std::sync::OnceLock;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use tracing::warn;
+
+use crate::machine::log::warn;
 
 /// Number of files for which [`reserve_table`] makes room.
 const RESERVED_FILES: i32 = 4096;

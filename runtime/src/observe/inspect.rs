@@ -4,6 +4,7 @@
 
 use std::net::SocketAddr;
 
+use runtime_core::Pid;
 use serde::{Deserialize, Serialize};
 
 pub use crate::actors::records::drops::Dropped;
@@ -89,6 +90,9 @@ pub struct WaitView {
     pub count: usize,
     /// The age of the oldest call, or the time until the next timer fires.
     pub ms: f64,
+    /// The receiver of the oldest one, if they are requests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub receiver: Option<Pid>,
 }
 
 /// The kind of something that an actor waits for.

@@ -13,7 +13,7 @@ use crate::http::{Access, Help, Published, Request, Response};
 
 /// Adds the built-in endpoints to a node.
 pub(crate) fn install(node: &Node) {
-    let site = &node.inner.attached.http.site;
+    let site = &node.http().site;
     let here = node.clone();
     site.add(
         "__processes__",
@@ -116,7 +116,7 @@ pub(crate) fn install(node: &Node) {
 /// Serves the daemon's version at `/version`.
 pub fn publish_version(node: &Node, version: impl Serialize) {
     let answer = serde_json::to_value(version).unwrap_or(Value::Null);
-    node.inner.attached.http.site.add(
+    node.http().site.add(
         "version",
         "",
         Published::new(

@@ -30,7 +30,7 @@ const FILES: &[(&str, &str, &str)] = &[
 
 /// Adds the page and its data to a node.
 pub(crate) fn install(node: &Node) {
-    let site = &node.inner.attached.http.site;
+    let site = &node.http().site;
     let help = Help::new(
         "A live page of this node's actors and traces.",
         "Open `/__actors__/` in a browser.",
@@ -47,7 +47,8 @@ pub(crate) fn install(node: &Node) {
     let help = Help::new(
         "Traces as waterfalls.",
         "`POST /__actors__/traces?topic=launch&about=TEXT&duration=1mins` traces the next \
-         occurrence of a topic whose title contains TEXT. Without `topic`, it traces all messages. \
+         occurrence of a topic whose title contains TEXT. `?message=NAME` traces the next message of that \
+         name. Without either, it traces all messages. \
          `DELETE` stops. `GET` lists the topics and traces. `GET /__actors__/traces/<id>` returns \
          a waterfall, with `?format=perfetto` or `?format=otlp` for those tools.",
     );
@@ -71,7 +72,7 @@ fn file(request: &Request) -> Response {
 }
 
 fn traces(node: &Node, request: &Request) -> Response {
-    let tracer = &node.inner.attached.tracer;
+    let tracer = &node.attached().tracer;
     match (request.method(), request.path().strip_prefix("traces/")) {
         (Method::Get | Method::Head, None) => Response::json(&tracer.list()),
         (Method::Get | Method::Head, Some(id)) => waterfall(node, id, request.query("format")),
@@ -86,10 +87,23 @@ fn traces(node: &Node, request: &Request) -> Response {
 }
 
 fn start(node: &Node, request: &Request) -> Result<Response, Response> {
-    let tracer = &node.inner.attached.tracer;
+    let tracer = &node.attached().tracer;
     let topics = tracer.list().topics;
     let beginning = match (request.query("topic"), request.query("about")) {
-        (None, None) => Beginning::Messages(Pattern::any()),
+        (None, None) => match request.query("message") {
+            Some(name) => Beginning::OneMessage {
+                name: name.to_owned(),
+                // A guard of messages would close the connection of a node whose reports it refuses.
+                is_shared: !node.attached().network.guards_messages(),
+            },
+            None => Beginning::Messages(Pattern::any()),
+        },
+        (Some(_), _) if request.query("message").is_some() => {
+            return Err(Response::text(
+                400,
+                "Give 'topic' or 'message', not both.\n",
+            ));
+        }
         (None, Some(_)) => return Err(Response::text(400, "'about' needs a 'topic'.\n")),
         (Some(topic), about) if topics.iter().any(|it| it == topic) => Beginning::Topic {
             topic: topic.to_owned(),
@@ -105,7 +119,7 @@ fn start(node: &Node, request: &Request) -> Result<Response, Response> {
 }
 
 fn waterfall(node: &Node, id: &str, format: Option<&str>) -> Response {
-    let tracer = &node.inner.attached.tracer;
+    let tracer = &node.attached().tracer;
     let trace = u128::from_str_radix(id, 16).ok();
     let subject = trace.and_then(|trace| tracer.subject(trace));
     let events = tracer.events(Some(id));

@@ -96,6 +96,9 @@ impl Recorder for Tracer {
     }
 
     fn sent(&self, node: &Node, cause: Mark, from: &Pid, to: &Pid, name: &str) -> Mark {
+        if tracer::is_shared(cause.trace) {
+            collector::spawn(node, &node.attached().tracer);
+        }
         let here = self.below(cause);
         let record = collector::departure(node, Some(cause), here, from, &to.to_string(), name);
         collector::record(node, self, here.trace, record);

@@ -12,9 +12,9 @@ use runtime_core::{Message as _, Pid};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 
 use super::Peers;
-use super::control::Confirm;
+use super::control::{Confirm, Signal};
 use super::identity::{address_of, alias_key, digest, is_proved};
-use super::reader::{Check, Reader};
+use super::reader::{MessageCheck, Reader};
 use super::state::{End, Mode, Peer, State};
 use super::table::Table;
 use crate::machine::sync::lock;
@@ -156,7 +156,7 @@ impl Accepted {
         socket: impl AsyncRead + AsyncWrite,
         (buffer, parser): (&mut BytesMut, &mut MessageReader),
         (remote, alias): (SocketAddr, Option<Alias>),
-        check: Check<'_>,
+        check: MessageCheck<'_>,
     ) {
         let (peers, peer) = (&self.peers, &self.peer);
         if let Some(end) = lock(&peer.state).aborted {
@@ -164,8 +164,15 @@ impl Accepted {
             return;
         }
         let (input, mut output) = tokio::io::split(socket);
+        let mut response = SWITCHED.to_vec();
+        // In the same write, so that the peer knows both connections as this node's before it responds to a request.
+        if let Some((route, _)) = &self.route
+            && let Some(own) = route.handshake.filter(|_| route.is_dialled)
+        {
+            peers.encode(&peers.me, &peers.me, &Signal::token_of(own), &mut response);
+        }
         // A new socket has room. If the peer has gone, its messages may still be unread.
-        if output.write_all(SWITCHED).await.is_ok() {
+        if output.write_all(&response).await.is_ok() {
             let _ = output.flush().await;
         }
         let (superseded, route) = (std::mem::take(&mut self.superseded), self.route.take());
@@ -188,7 +195,12 @@ async fn catch_up(peers: &Peers, superseded: Vec<Arc<Peer>>, route: Option<(Arc<
         Some((route, Mode::TwoWay | Mode::Paused)) => peers.round_trip(&route).await,
         // Both nodes may have dialled at once. Neither would answer a ping while it waits here.
         Some((route, Mode::Proposed)) => {
-            let is_settled = |it: &State| it.mode != Mode::Proposed || it.actor_links.is_empty();
+            let is_settled = |state: &State| match state.mode {
+                // Without a message, the handshake is never written.
+                Mode::Proposed => state.queue.bytes() == 0 && state.unanswered.is_none(),
+                Mode::TwoWay => state.is_greeted,
+                _ => true,
+            };
             route.wait(is_settled).await;
         }
         _ => {}

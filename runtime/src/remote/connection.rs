@@ -86,6 +86,7 @@ impl Peers {
         // Held throughout, so that no later connection delivers a message before the exits.
         let mut table = lock(&self.table);
         let was_route = table.remove(peer);
+        peer.fail_confirmation(&mut table);
         match end {
             Ok(end) => debug!(peer = %address, ?end, "a connection ended"),
             Err(error) => {

@@ -23,6 +23,8 @@ pub(super) enum Signal {
     Full(String),
     /// Ends that.
     Room(String),
+    /// Gives the digest of the token with which the sender dials the receiver. Releases up to 1.14 ignore it.
+    Token([u8; 16]),
 }
 
 /// Asks a node whether it has made a connection to the sender. The response is 200 if it has.

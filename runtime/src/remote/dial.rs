@@ -10,19 +10,17 @@ use runtime_core::Pid;
 use runtime_core::libprocess::{FirstResponse, Incoming, MessageReader};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
-use tracing::warn;
 
 use super::Peers;
-use super::control::{Confirm, SIGNAL};
+use super::control::{Confirm, SIGNAL, Signal};
 use super::identity::digest;
 use super::links::LINKS;
 use super::reader::{Reader, receive};
 use super::state::{End, Mode, Peer};
 use super::table::Table;
-use crate::actors::hooks::CheckSenders as _;
 use crate::actors::links::{ExitReason, LinkScope};
-use crate::actors::node::Node;
-use crate::actors::request::fail_without_port;
+use crate::actors::request::AskError;
+use crate::machine::log::warn;
 use crate::machine::platform::Transport;
 use crate::machine::sync::lock;
 
@@ -102,6 +100,7 @@ impl Peers {
         opening: Opening,
     ) -> Arc<Peer> {
         table.remove(old);
+        old.fail_confirmation(table);
         let new = self.dial(table, old.address, opening);
         old.hand_over(&new);
         table.routes.insert(old.address, Arc::clone(&new));
@@ -115,15 +114,21 @@ impl Peers {
             && (opening != Opening::OneWay || !self.has_port());
         let handshake = is_two_way.then(|| self.identity.handshake(to, number, self.has_port()));
         let peer = Peer::new(to, number, true, handshake);
-        let (place, evicted) = self.places.take_anyway(None);
-        lock(&peer.state).place = Some(place);
+        let (place, evicted) = self.dialled_places.take_anyway(None);
+        let claim = table.claims(to).rfind(|claim| claim.is_two_way());
+        let claim = claim.filter(|_| opening == Opening::Any).cloned();
+        let confirming = (claim.clone()).filter(|claim| !lock(&claim.state).is_unconfirmed);
+        peer.change(|state| {
+            state.place = Some(place);
+            state.confirming = confirming;
+        });
         let (peers, dialled) = (Arc::clone(self), Arc::clone(&peer));
         let task = async move {
             let mut batch = Vec::new();
             let end = tokio::select! {
                 biased;
                 _ = evicted => Ok(End::Evicted),
-                end = peers.run_dialled(&dialled, opening, &mut batch) => end,
+                end = peers.run_dialled(&dialled, claim, &mut batch) => end,
             };
             if let Ok(End::Evicted) = end {
                 warn!(
@@ -145,21 +150,16 @@ impl Peers {
         peer
     }
 
-    /// Makes a connection, and serves it until it ends.
+    /// Makes a connection, and serves it until it ends. If `claim` is confirmed, that serves instead.
     async fn run_dialled(
         self: &Arc<Self>,
         peer: &Arc<Peer>,
-        opening: Opening,
+        claim: Option<Arc<Peer>>,
         batch: &mut Vec<u8>,
     ) -> io::Result<End> {
-        let claim = {
-            let table = lock(&self.table);
-            if table.is_closed {
-                return Ok(End::NodeClosed);
-            }
-            let claim = table.claims(peer.address).rfind(|it| it.is_two_way());
-            claim.filter(|_| opening == Opening::Any).cloned()
-        };
+        if lock(&self.table).is_closed {
+            return Ok(End::NodeClosed);
+        }
         let connect = async {
             if let Some(claim) = claim
                 && Box::pin(self.ask_to_confirm(peer, &claim)).await?
@@ -167,6 +167,7 @@ impl Peers {
             {
                 return io::Result::Ok(None);
             }
+            self.prepare_second_connection(peer);
             self.connect(peer.address).await.map(Some)
         };
         let socket = tokio::select! {
@@ -178,7 +179,7 @@ impl Peers {
             return Ok(End::Replaced);
         };
         lock(&peer.state).is_connected = true;
-        let verifies = self.node().is_some_and(|it| it.verifies_servers());
+        let verifies = self.admission.senders.verifies_servers();
         let certificate = verifies.then(|| socket.peer_certificate()).flatten();
         let (mut input, output) = tokio::io::split(socket);
         let read = async {
@@ -187,16 +188,33 @@ impl Peers {
                 drop(buffer);
                 return discard_responses(peer, input).await;
             }
-            let check = |node: &Node, message: &Incoming| match &certificate {
+            let check = |message: &Incoming| match &certificate {
                 // A server that is not verified may send no messages, but this node's own need its signals.
                 None if message.name == SIGNAL => Ok(()),
-                certificate => node.check_message(certificate.as_ref(), message),
+                certificate => self
+                    .admission
+                    .senders
+                    .check_message(certificate.as_ref(), message),
             };
             let parser = &mut MessageReader::new(self.limits.request());
             let reader = Reader::new(self, peer, peer.address, &check);
             Box::pin(reader.run(None, input, &mut buffer, parser)).await
         };
         self.drive(peer, read, output, batch).await
+    }
+
+    /// Gives up on using an accepted connection as the route, and tells such connections whose the route is.
+    fn prepare_second_connection(&self, route: &Peer) {
+        let mut table = lock(&self.table);
+        route.fail_confirmation(&mut table);
+        if let Some(token) = route.handshake.map(Signal::token_of) {
+            for claim in table
+                .claims(route.address)
+                .filter(|claim| claim.is_two_way())
+            {
+                self.signal(claim, &mut lock(&claim.state), &token);
+            }
+        }
     }
 
     async fn connect(&self, address: SocketAddr) -> io::Result<Box<dyn Transport>> {
@@ -235,6 +253,7 @@ impl Peers {
         let mut table = lock(&self.table);
         let is_possible = table.is_route(dialled) && confirmed.is_two_way();
         if is_possible {
+            lock(&dialled.state).confirming = None;
             dialled.hand_over(confirmed);
             table.routes.insert(dialled.address, Arc::clone(confirmed));
         }
@@ -260,15 +279,12 @@ impl Peers {
             };
         }
         peer.changed.notify_waiters();
-        let linkers = state.actor_links.values().flat_map(|it| it.linkers());
-        let linkers: Vec<_> = linkers.collect();
-        drop(state);
         match response {
             FirstResponse::Switched => {}
             FirstResponse::Other(Some(202 | 404)) if self.has_port() => {}
             FirstResponse::Other(Some(202 | 404)) => {
-                if let Some(node) = self.node() {
-                    linkers.iter().for_each(|id| fail_without_port(&node, id));
+                for links in state.actor_links.values() {
+                    links.fail_requests(&AskError::NoPort);
                 }
             }
             FirstResponse::Other(status) => {

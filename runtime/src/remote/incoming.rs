@@ -10,15 +10,16 @@ use std::time::Duration;
 use bytes::BytesMut;
 use runtime_core::Pid;
 use runtime_core::libprocess::{
-    ACCEPTED, Handshake, Incoming, MessageReader, Peer, Received, Refusal, write_response,
+    ACCEPTED, Envelope, Handshake, Incoming, MessageReader, Peer, Received, Refusal, write_response,
 };
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{Instant, timeout, timeout_at};
 use tracing::debug;
 
+use crate::actors::event::{Body, Letter};
 use crate::actors::hooks::{Mark, mark};
-use crate::actors::mailbox::{Body, Mailbox};
-use crate::actors::node::Node;
+use crate::actors::mailbox::Mailbox;
+use crate::actors::node::{Delivery, Node};
 use crate::actors::records::Reason;
 use crate::machine::platform::Transport;
 use crate::remote::arrival::Arrival;
@@ -26,6 +27,7 @@ use crate::remote::control::{CONFIRM, is_control_message};
 use crate::remote::identity::address_of;
 use crate::remote::links::RemoteLinks;
 use crate::remote::places::{Place, Use};
+use crate::remote::reader::MessageCheck;
 use crate::remote::{Accepted, Origin, Reader};
 
 /// Time for which a client may go on sending after its last response. Closing earlier would reset
@@ -38,9 +40,6 @@ pub(crate) const READ_BYTES: usize = 16 << 10;
 /// Minimum time between two writes of responses to libprocess, which only discards them. A write for each message
 /// would double the system calls and wake-ups of a quick exchange.
 const RESPONSE_INTERVAL: Duration = Duration::from_millis(2);
-
-/// Decides whether a connection may bring a message. Returns the reason if not.
-type MessageCheck<'n> = &'n (dyn Fn(&Incoming) -> Result<(), String> + Sync);
 
 /// The reason why no more messages are read.
 enum End {
@@ -119,7 +118,7 @@ impl<'n, S: Transport> Connection<'n, S> {
         &mut self,
         (handshake, first, remote): (Handshake, Incoming, SocketAddr),
     ) {
-        let peers = &self.node.inner.peers;
+        let peers = self.node.shared_peers();
         let alias = peers.alias(&handshake, self.socket.local_address());
         let address = match (alias, handshake.key) {
             (Some(alias), _) => alias.known_as,
@@ -127,9 +126,8 @@ impl<'n, S: Transport> Connection<'n, S> {
             (None, None) => first.from.pid().map_or(remote, |it| it.address),
         };
         let accepted = peers.accept(address, Some(handshake));
-        let (input, check) = ((&mut self.buffer, &mut self.reader), self.check);
-        let check = |_: &Node, message: &Incoming| check(message);
-        (accepted.serve(first, &mut self.socket, input, (remote, alias), &check)).await;
+        let input = (&mut self.buffer, &mut self.reader);
+        (accepted.serve(first, &mut self.socket, input, (remote, alias), self.check)).await;
     }
 
     /// Returns the socket, and the bytes that were read from it after the last message.
@@ -224,7 +222,7 @@ impl<'n, S: Transport> Connection<'n, S> {
         let (handshake, remote) = (self.reader.take_handshake()?, self.peer?);
         let is_elsewhere =
             |from: &Pid| from.address.port() != 0 && from.address.ip() != remote.ip();
-        let is_forged = self.node.inner.require_peer_address_match
+        let is_forged = self.node.peers().admission.requires_address_match
             && message.from.pid().is_some_and(is_elsewhere);
         if is_forged || !self.node.peers().accepts(&handshake, message) {
             return None;
@@ -269,7 +267,7 @@ impl<'n, S: Transport> Connection<'n, S> {
             (self.node).dropped(to, &message.name, &from, Reason::BadSender);
             return Ok(());
         };
-        let peers = &self.node.inner.peers;
+        let peers = self.node.shared_peers();
         if message.name == CONFIRM {
             let is_own = Box::pin(peers.confirm(&from, &message)).await;
             let status = if is_own { 200 } else { 404 };
@@ -286,12 +284,15 @@ impl<'n, S: Transport> Connection<'n, S> {
             }
             return Ok(());
         }
-        match deliver(self.node, from, message, peer.ip()) {
-            Some(mailbox) => {
+        let envelope = Envelope::read(from, self.node.pid(message.to.clone()));
+        let envelope = envelope.asked_by(self.reader.take_asker());
+        match deliver_from(self.node, envelope, message, Origin::one_way(peer.ip())) {
+            Delivery::Queued(mailbox) => {
                 self.responses.extend_from_slice(ACCEPTED);
                 self.hold_back(&mailbox).await?;
             }
-            None => write_response(404, "", false, &mut self.responses),
+            Delivery::Answered => self.responses.extend_from_slice(ACCEPTED),
+            Delivery::Dropped => write_response(404, "", false, &mut self.responses),
         }
         Ok(())
     }
@@ -380,35 +381,39 @@ impl<'n, S: Transport> Connection<'n, S> {
 /// connection's and does not.
 pub async fn sender(node: &Node, sender: &Peer, peer: SocketAddr) -> Option<Pid> {
     let pid = node.resolve_peer(sender).await.ok()?;
-    (!node.inner.require_peer_address_match || peer.ip() == pid.address.ip()).then_some(pid)
+    (!node.peers().admission.requires_address_match || peer.ip() == pid.address.ip()).then_some(pid)
 }
 
 /// Delivers a message from another node. Returns the receiver's mailbox, or `None` if there is no
-/// such actor.
+/// such actor, or the message is a response.
 pub fn deliver(node: &Node, from: Pid, message: Incoming, peer: IpAddr) -> Option<Arc<Mailbox>> {
-    deliver_from(node, from, message, Origin::one_way(peer))
+    let envelope = Envelope::read(from, node.pid(message.to.clone()));
+    deliver_from(node, envelope, message, Origin::one_way(peer)).mailbox()
 }
 
 /// Like [`deliver`], for a message on any kind of connection.
 pub(crate) fn deliver_from(
     node: &Node,
-    from: Pid,
+    envelope: Envelope,
     message: Incoming,
     origin: Origin,
-) -> Option<Arc<Mailbox>> {
+) -> Delivery {
     let cause = message.traceparent.as_deref().and_then(Mark::parse);
-    let (to, name) = (message.to.as_str(), message.name.into());
-    let body = Body::Encoded {
-        codec: message.codec,
-        bytes: message.body,
+    let letter = Letter {
+        envelope,
+        body: Body::Encoded {
+            codec: message.codec,
+            bytes: message.body,
+        },
+        origin: Some(origin),
     };
-    mark::within(cause, || node.deliver(from, to, name, body, Some(origin)))
+    mark::within(cause, || node.deliver(message.name.into(), letter))
 }
 
 /// Waits while a mailbox is full.
 pub async fn wait_for_room(node: &Node, mailbox: &Mailbox) {
     if mailbox.is_full(node.limits()) {
-        node.inner.held_back.increment();
+        node.peers().totals.held_back.increment();
         node.room(&mailbox.pid).await;
     }
 }

@@ -7,13 +7,12 @@ use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
 
-use runtime_core::libprocess::Incoming;
+use runtime_core::libprocess::{Envelope, Incoming};
 use runtime_core::{ActorId, Message, Pid};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
 use super::Peer;
-use crate::actors::hooks::CheckSenders as _;
 use crate::actors::links::ExitReason;
 use crate::actors::mailbox::Mailbox;
 use crate::actors::node::Node;
@@ -64,14 +63,18 @@ impl RemoteLinks {
                 } else {
                     it.node
                 };
-                if node.checks_senders() && address.ip() != peer.address.ip() {
+                if node.peers().admission.senders.checks_senders()
+                    && address.ip() != peer.address.ip()
+                {
                     // The certificate was checked for another machine.
                     return node.dropped(to.as_str(), Exit::NAME, from, Reason::BadSender);
                 }
                 let actor = Pid::new(from.id.clone(), address);
-                (node.inner.peers).end_links(&actor, &it.reason, it.restarts);
+                node.peers().end_links(&actor, &it.reason, it.restarts);
             }),
-            Refused::NAME => Refused::decode(codec, body).map(|it| node.take_refusal(from, to, it)),
+            Refused::NAME => Refused::decode(codec, body).map(|refused| {
+                node.take_refusal(Envelope::read(from.clone(), node.pid(to.clone())), refused);
+            }),
             _ => Ok(()),
         };
         if let Err(error) = handled {
@@ -86,7 +89,7 @@ impl RemoteLinks {
                 self.linked.remove(&id);
             }
         }
-        let peers = &node.inner.peers;
+        let peers = node.shared_peers();
         peers.add_remote_link(peer, id, known_as);
         let Some(mailbox) = node.find(id.as_str()) else {
             // The report of an actor that has just ended is on its way, with the better reason.

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use runtime_core::libprocess::write_response;
 use tokio::io::AsyncWriteExt as _;
-use tracing::{error, warn};
 
 use super::places::Place;
 use crate::actors::node::Node;
+use crate::machine::log::{error, warn};
 use crate::machine::platform::Transport;
 
 /// Time for which no connections are accepted after an error, such as too many open files.
@@ -22,7 +22,8 @@ pub async fn accept<S: Transport>(
     next: impl AsyncFn() -> io::Result<(S, Option<SocketAddr>)>,
     serve: impl AsyncFn(S, Option<SocketAddr>, &mut Place) + Clone + 'static,
 ) {
-    let (places, setting) = (&node.inner.places, node.inner.connections_setting);
+    let places = &node.peers().accepted_places;
+    let setting = node.peers().connections_setting;
     let limit = places.limit();
     loop {
         if places.is_full() {
@@ -36,7 +37,7 @@ pub async fn accept<S: Transport>(
                     continue;
                 };
                 let serve = serve.clone();
-                node.inner.threads.spawn_here(async move {
+                node.threads().spawn_here(async move {
                     tokio::select! {
                         biased;
                         _ = evicted => warn!(

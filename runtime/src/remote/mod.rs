@@ -8,6 +8,7 @@
 //! | file | job |
 //! | --- | --- |
 //! | `sending.rs` | queues messages and links, and reports gaps |
+//! | `responses.rs` | chooses the connection of a response |
 //! | `listener.rs`, `incoming.rs` | accept a connection, and read it while it serves one way |
 //! | `dial.rs`, `accept.rs` | start a connection that may serve both ways |
 //! | `connection.rs`, `reader.rs`, `watch.rs` | write, read and watch it, whoever has started it |
@@ -30,6 +31,7 @@ pub(crate) mod places;
 mod pressure;
 mod queue;
 mod reader;
+mod responses;
 mod sending;
 mod state;
 mod table;
@@ -40,6 +42,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
+use runtime_core::libprocess::Envelope;
 use runtime_core::pid::Alias;
 use runtime_core::{ActorId, Pid};
 
@@ -51,7 +54,8 @@ use self::state::End;
 pub(crate) use self::state::Peer;
 use self::table::Table;
 pub use self::view::PeerView;
-use crate::actors::node::{Inner, Node, Ports, Threads};
+use crate::actors::hooks::CheckSenders;
+use crate::actors::node::{Node, Ports, Threads, WeakNode};
 use crate::actors::records::{Drops, Flows, Place};
 use crate::machine::limits::Limits;
 use crate::machine::metrics::Counter;
@@ -66,11 +70,12 @@ pub struct Peers {
     me: Pid,
     identity: Identity,
     /// Weak, so that connections don't keep a node that nobody uses.
-    node: OnceLock<Weak<Inner>>,
+    node: OnceLock<WeakNode>,
     /// Whether the node makes and accepts no handshakes, as earlier releases.
     is_one_way: AtomicBool,
     /// Whether the node accepts no handshakes of nodes without a port.
     requires_ports: AtomicBool,
+    admission: Admission,
     limits: Limits,
     platform: Arc<dyn Platform>,
     connections_setting: &'static str,
@@ -78,9 +83,17 @@ pub struct Peers {
     drops: Arc<Drops>,
     table: Arc<Mutex<Table>>,
     totals: Arc<Totals>,
-    places: Arc<Places>,
+    dialled_places: Arc<Places>,
+    pub(crate) accepted_places: Arc<Places>,
     /// Messages that have left this node, by sender and receiver.
     flows: Mutex<Flows>,
+}
+
+/// The rules about who may send messages to a node.
+pub(crate) struct Admission {
+    /// Whether a sender's address must be that of its connection.
+    pub(crate) requires_address_match: bool,
+    pub(crate) senders: Arc<dyn CheckSenders>,
 }
 
 /// Counters of all connections of a node together.
@@ -91,6 +104,8 @@ struct Totals {
     sent: Counter,
     writes: Counter,
     broken: Counter,
+    /// Times that a connection was not read because an actor's mailbox was full.
+    held_back: Counter,
 }
 
 /// The connection by which a message came.
@@ -115,20 +130,22 @@ impl Peers {
     pub(crate) fn new(
         address: SocketAddr,
         identity: Identity,
+        admission: Admission,
         limits: &Limits,
         ports: &Ports<'_>,
         threads: &Arc<Threads>,
         drops: &Arc<Drops>,
     ) -> Arc<Self> {
         let metrics = ports.metrics;
-        let limit = match ports.platform.has_threads() {
-            true => limits.connections.min(open_files::max_peer_connections()),
-            false => limits.connections,
+        let limit = |by_open_files: fn() -> usize| {
+            let by_machine = ports.platform.has_threads().then(by_open_files);
+            limits.connections.min(by_machine.unwrap_or(usize::MAX))
         };
         let totals = Arc::new(Totals {
             sent: metrics.counter("runtime/messages_sent"),
             writes: metrics.counter("runtime/peer_writes"),
             broken: metrics.counter("runtime/peer_connections_broken"),
+            held_back: metrics.counter("runtime/connections_held_back"),
             ..Totals::default()
         });
         let read = Arc::clone(&totals);
@@ -153,20 +170,21 @@ impl Peers {
             drops: Arc::clone(drops),
             table,
             totals,
-            places: Places::outgoing(limit, metrics),
+            dialled_places: Places::outgoing(limit(open_files::max_peer_connections), metrics),
+            accepted_places: Places::new(limit(open_files::max_connections), metrics),
+            admission,
             flows: Mutex::default(),
         })
     }
 
     /// Sets the node whose actors get the messages that arrive.
-    pub(crate) fn attach(&self, node: &Node) {
-        self.node.get_or_init(|| Arc::downgrade(&node.inner));
+    pub(crate) fn attach(&self, node: WeakNode) {
+        self.node.get_or_init(|| node);
     }
 
     /// Returns the node, unless it has been dropped.
     fn node(&self) -> Option<Node> {
-        let inner = self.node.get()?.upgrade()?;
-        Some(Node { inner })
+        self.node.get()?.upgrade()
     }
 
     fn has_port(&self) -> bool {
@@ -177,9 +195,10 @@ impl Peers {
         lock(&self.table).routes.get(&address).cloned()
     }
 
-    /// Returns whether a request of this asker has come on a connection, and has no response yet.
-    pub(crate) fn has_request(&self, asker: &Pid) -> bool {
-        lock(&self.table).has_request(asker)
+    /// Returns whether a message responds to a request that has come on a connection, and has no response yet.
+    pub(crate) fn has_request(&self, response: &Envelope) -> bool {
+        let is_known = |number| lock(&self.table).has_request(number, response.to.address);
+        response.response().is_some_and(is_known)
     }
 
     /// Counts a message to a party that is no actor.
@@ -259,12 +278,12 @@ impl Node {
     /// Accepts no two-way connections of nodes without a port, for a server whose rules rely on its senders' addresses.
     /// Their messages are then refused if senders need certificates, and otherwise get no responses.
     pub fn require_sender_ports(&self) {
-        (self.inner.peers.requires_ports).store(true, Ordering::Relaxed);
+        (self.peers().requires_ports).store(true, Ordering::Relaxed);
     }
 
     /// Keeps a connection for each direction from now on, as Apache Mesos and earlier releases do. For tests.
     #[doc(hidden)]
     pub fn use_one_way_connections(&self) {
-        self.inner.peers.is_one_way.store(true, Ordering::Relaxed);
+        self.peers().is_one_way.store(true, Ordering::Relaxed);
     }
 }

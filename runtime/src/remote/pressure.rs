@@ -47,7 +47,7 @@ impl FullMailboxes {
             });
         }
         if mailbox.overflows(node.limits()) {
-            node.inner.held_back.increment();
+            node.peers().totals.held_back.increment();
             peer.hold_back(async {
                 while mailbox.overflows(node.limits()) {
                     tokio::time::sleep(MAILBOX_POLL_INTERVAL).await;

@@ -17,6 +17,8 @@ pub(super) struct Queue {
     waiting: Size,
     /// The size of its front, which has waited for an earlier connection.
     moved: Size,
+    /// The start and size of each [provisional](super::responses::Way::is_provisional) response in `encoded`.
+    provisional: Vec<(usize, Size)>,
     writing: Size,
     /// While the queue is paused, the only bytes that are still written.
     paused: Option<Vec<u8>>,
@@ -36,6 +38,14 @@ struct Size {
 }
 
 impl Size {
+    fn of_message(is_excess: bool, bytes: usize) -> Self {
+        Self {
+            messages: 1,
+            bytes,
+            excess: if is_excess { bytes } else { 0 },
+        }
+    }
+
     fn add(&mut self, other: Self) {
         self.messages += other.messages;
         self.bytes += other.bytes;
@@ -82,12 +92,29 @@ impl Queue {
     pub(super) fn push(&mut self, is_excess: bool, write: impl FnOnce(&mut Vec<u8>)) -> usize {
         write(&mut self.encoded);
         let bytes = self.encoded.len() - self.waiting.bytes;
-        self.waiting.add(Size {
-            messages: 1,
-            bytes,
-            excess: if is_excess { bytes } else { 0 },
-        });
+        self.waiting.add(Size::of_message(is_excess, bytes));
         bytes
+    }
+
+    /// Marks the last message, which has this size, as provisional.
+    pub(super) fn mark_provisional(&mut self, is_excess: bool, bytes: usize) {
+        let start = self.encoded.len() - bytes;
+        self.provisional
+            .push((start, Size::of_message(is_excess, bytes)));
+    }
+
+    /// Moves the provisional messages behind those of another queue. Nothing must have been taken since they were marked.
+    pub(super) fn move_provisional(&mut self, other: &mut Self) {
+        let mut kept = Vec::new();
+        let mut end = 0;
+        for (start, size) in take(&mut self.provisional) {
+            kept.extend_from_slice(self.encoded.get(end..start).unwrap_or_default());
+            end = start + size.bytes;
+            (other.encoded).extend_from_slice(self.encoded.get(start..end).unwrap_or_default());
+            self.waiting.subtract(size);
+            other.waiting.add(size);
+        }
+        self.encoded.splice(..end, kept);
     }
 
     /// Moves all waiting bytes into an empty batch, to be written. They count as waiting until
@@ -246,6 +273,22 @@ mod tests {
         assert_eq!(second.remove_moved(), b"second");
         assert_eq!((second.bytes(), second.messages()), (5, 1));
         assert_eq!(taken(&mut second), b"third");
+    }
+
+    #[test]
+    fn provisional_messages_move_in_their_order_and_leave_the_others() {
+        let mut route = Queue::default();
+        let mut other = Queue::default();
+        for text in ["a", "BB", "c", "DD", "EE", "f"] {
+            push_text(&mut route, text);
+            if text.len() == 2 {
+                route.mark_provisional(false, 2);
+            }
+        }
+        route.move_provisional(&mut other);
+        assert_eq!((route.bytes(), other.bytes()), (3, 6));
+        assert_eq!(taken(&mut route), b"acf");
+        assert_eq!(taken(&mut other), b"BBDDEE");
     }
 
     #[test]

@@ -8,12 +8,11 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use runtime_core::libprocess::{self, Incoming, MessageReader, Received};
+use runtime_core::libprocess::{self, Envelope, Incoming, MessageReader, Received};
 use runtime_core::pid::Alias;
-use runtime_core::{Message as _, Pid};
+use runtime_core::{ActorId, Message as _, Pid};
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::time::{Instant, timeout_at};
-use tracing::warn;
 
 use super::arrival::Arrival;
 use super::connection::KEPT_BUFFER_BYTES;
@@ -24,12 +23,12 @@ use super::state::{End, Peer};
 use super::{Origin, Peers};
 use crate::actors::node::Node;
 use crate::actors::records::Reason;
-use crate::actors::request::is_request;
+use crate::machine::log::warn;
 use crate::machine::sync::lock;
 use crate::remote::incoming::{BAD_SENDER, READ_BYTES, deliver_from, sender};
 
 /// Decides whether a connection may bring a message. Returns the reason if not.
-pub(crate) type Check<'a> = &'a (dyn Fn(&Node, &Incoming) -> Result<(), String> + Sync);
+pub(crate) type MessageCheck<'a> = &'a (dyn Fn(&Incoming) -> Result<(), String> + Sync);
 
 /// The reader of a two-way connection, dialled or accepted.
 pub(crate) struct Reader<'a> {
@@ -37,7 +36,7 @@ pub(crate) struct Reader<'a> {
     peer: &'a Arc<Peer>,
     /// The socket's other end.
     remote: SocketAddr,
-    check: Check<'a>,
+    check: MessageCheck<'a>,
     alias: Option<Arc<Alias>>,
     links: RemoteLinks,
     full: FullMailboxes,
@@ -50,7 +49,7 @@ impl<'a> Reader<'a> {
         peers: &'a Arc<Peers>,
         peer: &'a Arc<Peer>,
         remote: SocketAddr,
-        check: Check<'a>,
+        check: MessageCheck<'a>,
     ) -> Self {
         Self {
             peers,
@@ -97,7 +96,7 @@ impl<'a> Reader<'a> {
                     None => self.parse(&node, parser, buffer)?,
                 } {
                     arrival = Arrival::default();
-                    if self.take(&node, message).await? {
+                    if self.take(&node, message, parser.take_asker()).await? {
                         return Ok(End::Idle);
                     }
                 }
@@ -153,6 +152,9 @@ impl<'a> Reader<'a> {
     fn note_progress(&mut self, is_in_message: bool) {
         let mut state = lock(&self.peer.state);
         state.hear();
+        if !std::mem::replace(&mut state.is_greeted, true) {
+            self.peer.changed.notify_waiters();
+        }
         if std::mem::take(&mut self.has_delivered) || is_in_message {
             state.heartbeats.is_reading = true;
             state.used = Instant::now();
@@ -160,14 +162,19 @@ impl<'a> Reader<'a> {
     }
 
     /// Checks a message, and handles it or puts it into its receiver's mailbox. Returns whether the connection ends.
-    async fn take(&mut self, node: &Node, mut message: Incoming) -> io::Result<bool> {
+    async fn take(
+        &mut self,
+        node: &Node,
+        mut message: Incoming,
+        asker: Option<ActorId>,
+    ) -> io::Result<bool> {
         let (peers, peer, ip) = (self.peers, self.peer, self.remote.ip());
         let lacks_port = peer.address.port() == 0;
         if lacks_port {
             Self::locate_sender(&mut message, ip.to_canonical());
         }
         let denied = |reason: &str| io::Error::new(io::ErrorKind::PermissionDenied, reason);
-        (self.check)(node, &message).map_err(|reason| denied(&reason))?;
+        (self.check)(&message).map_err(|reason| denied(&reason))?;
         if message.name == Signal::NAME {
             // A later release may have further signals.
             let signal = Signal::decode(message.codec, &message.body);
@@ -188,12 +195,13 @@ impl<'a> Reader<'a> {
             self.links.handle(node, peer, &from, &message);
             node.mailbox_of_refusal(&message)
         } else {
-            if is_request(from.id.as_str()) {
-                lock(&peers.table).add_request(&from, peer);
+            let envelope = Envelope::read(from, node.pid(message.to.clone())).asked_by(asker);
+            if let Some(number) = envelope.request() {
+                lock(&peers.table).add_request(number, envelope.from.address, peer);
             }
             self.has_delivered = true;
             let (peer, alias) = (Arc::downgrade(peer), self.alias.clone());
-            deliver_from(node, from, message, Origin { ip, peer, alias })
+            deliver_from(node, envelope, message, Origin { ip, peer, alias }).mailbox()
         };
         if let Some(mailbox) = mailbox
             && mailbox.is_full(node.limits())

@@ -5,22 +5,23 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use runtime_core::{ActorId, Codec, Message, Pid, libprocess};
-use tracing::{info, warn};
+use runtime_core::libprocess::{self, Envelope};
+use runtime_core::{ActorId, Codec, Message, Pid};
+use tracing::info;
 
 use super::control::is_control_message;
 use super::dial::Opening;
 use super::links::{Exit, LINKS, Link};
+use super::responses::Way;
 use super::state::{End, Mode, Peer, State};
 use super::table::Table;
 use super::{Origin, Peers, queue};
 use crate::actors::hooks::Mark;
-use crate::actors::links::{ExitReason, LinkScope, Links};
-use crate::actors::mailbox::Mailbox;
+use crate::actors::links::{ExitReason, LinkScope, Linker, Links};
 use crate::actors::records::{Place, Reason};
 use crate::actors::refusal::Refused;
-use crate::actors::request::is_request;
 use crate::machine::limits::FAIR_SHARE;
+use crate::machine::log::warn;
 use crate::machine::sync::lock;
 
 impl Peers {
@@ -28,24 +29,26 @@ impl Peers {
     pub(crate) fn send(
         self: &Arc<Self>,
         mark: Option<Mark>,
-        from: &Pid,
-        to: &Pid,
+        envelope: &Envelope,
         name: &str,
         codec: Codec,
         body: &[u8],
     ) {
+        let Envelope { from, to, .. } = envelope;
         lock(&self.flows).count(from.id.as_str(), to.id.as_str(), Place::Node(to.address));
         let traceparent = mark.map(|mark| mark.to_string());
         let limits = &self.limits;
         let mut table = lock(&self.table);
-        let peer = self.connection_for(&mut table, to, codec);
-        let is_queued = peer.change(|state| {
+        let way = self.way_of(&mut table, envelope, codec);
+        let is_queued = way.peer.change(|state| {
             let (queue, size) = (&mut state.queue, body.len());
             let all = self.totals.waiting.load(Ordering::Relaxed);
             let is_excess = !queue.has_room(size, limits.peer, all, limits.peers);
             // A handler can't wait for room before it responds, so a response may exceed the peer's limit.
             let may_exceed = || {
-                is_request(to.id.as_str()) && size <= limits.body && all + size <= limits.peers / 2
+                envelope.response().is_some()
+                    && size <= limits.body
+                    && all + size <= limits.peers / 2
             };
             if is_excess && !may_exceed() {
                 if queue.drop_message() {
@@ -62,9 +65,23 @@ impl Peers {
                 _ => libprocess::encode_traced,
             };
             let added = queue.push(is_excess, |out| {
-                let (traceparent, from) = (traceparent.as_deref(), self.as_written(from));
-                encode(traceparent, &from, to, name, codec, body, out);
+                let start = out.len();
+                let from = envelope.written_sender();
+                let to = envelope.written_receiver();
+                encode(
+                    traceparent.as_deref(),
+                    &self.as_written(&from),
+                    &to,
+                    name,
+                    codec,
+                    body,
+                    out,
+                );
+                envelope.add_asker(out, start);
             });
+            if way.is_provisional {
+                queue.mark_provisional(is_excess, added);
+            }
             self.totals.waiting.fetch_add(added, Ordering::Relaxed);
             self.totals.sent.increment();
             state.has_fresh_messages = true;
@@ -73,33 +90,34 @@ impl Peers {
         });
         if !is_queued {
             self.note_drop(from, to, name, Reason::PeerFull);
-            self.report_gap(&table, &peer, from, to);
+            self.report_gap(&table, &way.peer, envelope);
         }
     }
 
     /// Records a message that can't be sent, and ends the links that would have a gap.
-    pub(crate) fn drop_message(self: &Arc<Self>, from: &Pid, to: &Pid, name: &str, reason: Reason) {
-        self.note_drop(from, to, name, reason);
+    pub(crate) fn drop_message(self: &Arc<Self>, envelope: &Envelope, name: &str, reason: Reason) {
+        self.note_drop(&envelope.from, &envelope.to, name, reason);
         let mut table = lock(&self.table);
-        let peer = self.connection_for(&mut table, to, Codec::MessagePack);
-        self.report_gap(&table, &peer, from, to);
+        let way = self.way_of(&mut table, envelope, Codec::MessagePack);
+        self.report_gap(&table, &way.peer, envelope);
     }
 
-    /// Returns the connection of the request that a message responds to, or else the route to its receiver.
-    fn connection_for(self: &Arc<Self>, table: &mut Table, to: &Pid, codec: Codec) -> Arc<Peer> {
-        let is_response = is_request(to.id.as_str());
-        let came_two_way = is_response && table.has_request(to);
-        if came_two_way && let Some(peer) = table.remove_request(to) {
-            return peer;
+    /// Returns the way back for a response, or else the route to the receiver.
+    fn way_of(self: &Arc<Self>, table: &mut Table, envelope: &Envelope, codec: Codec) -> Way {
+        let origin = table.remove_request(envelope);
+        let came_one_way = envelope.response().is_some() && origin.is_none();
+        let origin = origin.and_then(|origin| origin.upgrade());
+        if let Some(origin) = origin.filter(|origin| origin.is_two_way()) {
+            return Way::back(table, origin);
         }
         // Mesos' protocols, and askers that came one way, expect a connection for each direction. A late response to any
         // other asker must not make such a route, which would stay for all later messages.
-        let opening = if (is_response && !came_two_way) || codec == Codec::Protobuf {
+        let opening = if came_one_way || codec == Codec::Protobuf {
             Opening::OneWay
         } else {
             Opening::Any
         };
-        self.route(table, to.address, opening)
+        Way::by(self.route(table, envelope.to.address, opening))
     }
 
     /// Returns a sender as messages name it. The address of a node without a port follows from its handshake, and
@@ -150,17 +168,24 @@ impl Peers {
     }
 
     /// Tells a sender of a refusal, if its message came on a connection that serves both ways and has room.
-    pub(crate) fn send_refusal(&self, origin: &Origin, from: &Pid, to: &Pid, refused: &Refused) {
+    pub(crate) fn send_refusal(&self, origin: &Origin, envelope: &Envelope, refused: &Refused) {
+        let Envelope { from, to, .. } = envelope;
         let Some(peer) = origin.peer.upgrade() else {
             return;
         };
         let mut table = lock(&self.table);
-        table.remove_request(to);
+        table.remove_request(envelope);
         if peer.is_two_way() {
             let (limits, mut state) = (&self.limits, lock(&peer.state));
             let all = self.totals.waiting.load(Ordering::Relaxed);
             if state.queue.has_room(0, limits.peer, all, limits.peers) {
-                self.push_own(&peer, &mut state, from, &to.id, refused);
+                self.push_own(
+                    &peer,
+                    &mut state,
+                    from,
+                    &envelope.written_receiver().id,
+                    refused,
+                );
             } else {
                 self.note_drop(from, to, Refused::NAME, Reason::PeerFull);
             }
@@ -183,6 +208,7 @@ impl Peers {
             if let Some(from) = message.from.pid() {
                 let address = Some(from.address).filter(|it| it.port() != 0);
                 let from = Pid::new(from.id.clone(), address.unwrap_or(self.me.address));
+                let Envelope { from, to, .. } = Envelope::read(from, to.clone());
                 self.note_drop(&from, &to, &message.name, Reason::ConnectionLost);
             }
             receivers.push(to);
@@ -191,7 +217,7 @@ impl Peers {
     }
 
     /// Links `linker` to an actor of another node.
-    pub(crate) fn link(self: &Arc<Self>, linker: &Arc<Mailbox>, actor: &Pid, scope: LinkScope) {
+    pub(crate) fn link(self: &Arc<Self>, linker: Linker<'_>, actor: &Pid, scope: LinkScope) {
         let mut table = lock(&self.table);
         let opening = match scope {
             LinkScope::Node => Opening::OneWay,
@@ -294,13 +320,13 @@ impl Peers {
     }
 
     /// Ends the links between two actors, in both directions, since a message on this connection was dropped.
-    fn report_gap(&self, table: &Table, peer: &Arc<Peer>, from: &Pid, to: &Pid) {
+    fn report_gap(&self, table: &Table, peer: &Arc<Peer>, envelope: &Envelope) {
+        let Envelope { from, to, .. } = envelope;
+        let is_response = envelope.response().is_some();
         let is_news = {
             let mut state = lock(&peer.state);
             state.end_links(to, &ExitReason::ConnectionLost);
-            // Nobody links to the actor of a request.
-            !is_request(from.id.as_str())
-                && (state.gaps.insert(from.id.clone()) || is_request(to.id.as_str()))
+            state.gaps.insert(from.id.clone()) || is_response
         };
         if !is_news {
             return;
@@ -317,8 +343,9 @@ impl Peers {
                 continue;
             };
             known_as = Some(node);
-            // The route may not lead to the linker. A response's connection always does.
-            if claim.is_two_way() && !Arc::ptr_eq(claim, peer) && !is_request(to.id.as_str()) {
+            // The route may not lead to the linker. A response's connection does, unless that is still in doubt.
+            let is_certain = is_response && lock(&peer.state).confirming.is_none();
+            if claim.is_two_way() && !Arc::ptr_eq(claim, peer) && !is_certain {
                 self.push_exit(claim, &from.id, exit(node));
             }
         }

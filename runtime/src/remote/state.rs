@@ -13,8 +13,7 @@ use tokio::time::Instant;
 use super::pressure::FullActors;
 use super::queue::Queue;
 use super::view::PeerView;
-use crate::actors::links::{ExitReason, LinkScope, Links};
-use crate::actors::mailbox::Mailbox;
+use crate::actors::links::{ExitReason, LinkScope, Linker, Links};
 use crate::machine::sync::lock;
 use crate::remote::places::{Place, Use};
 
@@ -87,6 +86,14 @@ pub(super) struct State {
     /// Set on a dialled connection. The server keeps the place of an accepted one.
     pub(super) place: Option<Place>,
     pub(super) is_connected: bool,
+    /// The accepted connection that takes the place of this route if it is confirmed, and whose responses wait here.
+    pub(super) confirming: Option<Arc<Peer>>,
+    /// Whether this accepted connection has failed a confirmation.
+    pub(super) is_unconfirmed: bool,
+    /// Whether the reader has handled what came together with the handshake.
+    pub(super) is_greeted: bool,
+    /// The digest of the token with which the peer dials this node, if it has told that.
+    pub(super) token_digest: Option<u128>,
     /// Time at which a message of an actor last passed, in either direction.
     pub(super) used: Instant,
     /// Whether such a message waits. The writer then sets `used`, which saves a reading of the clock for each.
@@ -145,6 +152,10 @@ impl Peer {
             full_actors: FullActors::default(),
             place: None,
             is_connected: !is_dialled,
+            confirming: None,
+            is_unconfirmed: false,
+            is_greeted: false,
+            token_digest: None,
             used: now,
             has_fresh_messages: false,
             written: now,
@@ -280,7 +291,7 @@ impl Peer {
 
 impl State {
     /// Adds a link. Returns whether the peer must be asked to report the actor's end.
-    pub(super) fn link(&mut self, linker: &Arc<Mailbox>, peer: &Pid, scope: LinkScope) -> bool {
+    pub(super) fn link(&mut self, linker: Linker<'_>, peer: &Pid, scope: LinkScope) -> bool {
         self.was_linked = true;
         self.update_place(peer.address);
         if let LinkScope::Node = scope {

@@ -5,7 +5,7 @@ use std::mem::take;
 use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
 
-use runtime_core::Pid;
+use runtime_core::libprocess::{Envelope, RequestNumber};
 
 use super::state::Peer;
 
@@ -22,7 +22,7 @@ pub(super) struct Table {
     /// number.
     accepted: BTreeMap<(SocketAddr, u64), Arc<Peer>>,
     /// The connections of the requests that have no response yet: the later ones, and the earlier ones.
-    requests: [HashMap<Pid, Weak<Peer>>; 2],
+    requests: [HashMap<(RequestNumber, SocketAddr), Weak<Peer>>; 2],
     last_number: u64,
     /// Whether the node is closed, so that no connection may start.
     pub(super) is_closed: bool,
@@ -65,24 +65,31 @@ impl Table {
         dialled.chain(self.accepted.values())
     }
 
-    /// Notes the connection of a request. The first one stays, since the asker's pid may have been passed on.
-    pub(super) fn add_request(&mut self, asker: &Pid, peer: &Arc<Peer>) {
+    /// Notes the connection of a request. The first one stays, since the request may have been passed on.
+    pub(super) fn add_request(
+        &mut self,
+        number: RequestNumber,
+        asker: SocketAddr,
+        peer: &Arc<Peer>,
+    ) {
         let [later, earlier] = &mut self.requests;
         if later.len() >= MAX_OPEN_REQUESTS {
             *earlier = take(later);
         }
-        if !earlier.contains_key(asker) {
-            later.entry(asker.clone()).or_insert(Arc::downgrade(peer));
+        if !earlier.contains_key(&(number, asker)) {
+            later.entry((number, asker)).or_insert(Arc::downgrade(peer));
         }
     }
 
-    pub(super) fn has_request(&self, asker: &Pid) -> bool {
-        self.requests.iter().any(|it| it.contains_key(asker))
+    pub(super) fn has_request(&self, number: RequestNumber, asker: SocketAddr) -> bool {
+        (self.requests.iter()).any(|requests| requests.contains_key(&(number, asker)))
     }
 
-    /// Forgets a request. Returns its connection, if that still takes messages.
-    pub(super) fn remove_request(&mut self, asker: &Pid) -> Option<Arc<Peer>> {
-        let peer = self.requests.iter_mut().find_map(|it| it.remove(asker))?;
-        peer.upgrade().filter(|it| it.is_two_way())
+    /// Forgets the request that a message responds to. Returns its connection.
+    pub(super) fn remove_request(&mut self, response: &Envelope) -> Option<Weak<Peer>> {
+        let key = (response.response()?, response.to.address);
+        self.requests
+            .iter_mut()
+            .find_map(|requests| requests.remove(&key))
     }
 }

@@ -224,13 +224,17 @@ impl Peers {
                 let is_needed = !state.is_unused();
                 drop(state);
                 if table.remove(peer) && is_needed {
-                    self.redial(&mut table, peer, Opening::Dialled);
+                    self.redial(&mut table, peer, Opening::Any);
                 }
                 return true;
             }
             (Signal::Full(id), _) => state.full_actors.add(&id),
             (Signal::Room(id), _) => state.full_actors.remove(&id),
-            (Signal::Idle | Signal::Busy | Signal::Close, _) => {}
+            // Only a dialled connection is known to lead to the address.
+            (Signal::Token(digest), _) if peer.is_dialled => {
+                state.token_digest = Some(u128::from_le_bytes(digest));
+            }
+            (Signal::Idle | Signal::Busy | Signal::Close | Signal::Token(_), _) => {}
         }
         peer.changed.notify_waiters();
         false

@@ -8,10 +8,10 @@ use std::path::Path;
 
 use rustix::fs::{Mode, OFlags};
 use tokio::net::{UnixListener, UnixStream};
-use tracing::error;
 
 use super::{Scope, serve_here};
 use crate::actors::node::Node;
+use crate::machine::log::error;
 use crate::machine::socket::Listener;
 
 /// Mode of the socket. All users may connect, as they may to the node's port.

@@ -12,12 +12,13 @@ use runtime_core::libprocess::peek_receiver;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
-use tracing::{debug, error, info};
+use tracing::{debug, info};
 
 use crate::actors::hooks::CheckSenders as _;
 use crate::actors::node::Node;
 #[cfg(feature = "http")]
 use crate::http::App;
+use crate::machine::log::error;
 use crate::machine::platform::Transport as _;
 use crate::machine::socket::{Listener, Socket};
 use crate::remote::incoming::Connection;
@@ -71,7 +72,8 @@ pub(crate) fn serve(
         );
     }
     let Listener::Real(listener) = listener else {
-        (node.inner.threads).spawn_here(serve_here(node.clone(), listener, scope));
+        node.threads()
+            .spawn_here(serve_here(node.clone(), listener, scope));
         return Ok(());
     };
     let listener = listener.into_std()?;
@@ -80,12 +82,12 @@ pub(crate) fn serve(
         let start = move || match TcpListener::from_std(listener) {
             Ok(listener) => {
                 let serve = serve_here(owner.clone(), Listener::Real(listener), scope);
-                owner.inner.threads.spawn_here(serve);
+                owner.threads().spawn_here(serve);
             }
             Err(error) => error!(%error, "can't listen on another thread"),
         };
         match threads {
-            0 => node.inner.threads.run(start),
+            0 => node.threads().run(start),
             _ => node.run_on_thread(start),
         }
     }
@@ -101,7 +103,7 @@ pub(crate) async fn serve_here(node: Node, listener: Listener, scope: Scope) {
         #[cfg(feature = "http")]
         app: scope.app(&node).await,
     };
-    let is_at_home = node.inner.threads.would_run_at_home();
+    let is_at_home = node.threads().would_run_at_home();
     let serve = async move |socket, peer, place: &mut Place| match socket {
         Socket::Real(stream) if !is_at_home => server.serve_or_move(stream, peer, place).await,
         socket => server.serve(socket, peer, Some(place)).await,
@@ -132,7 +134,7 @@ impl Server {
     /// Serves a connection until it ends. Messages come first, if there are any. From the first other request on,
     /// actix-web takes over. `peer` is `None` on a domain socket.
     async fn serve(&self, socket: Socket, peer: Option<SocketAddr>, place: Option<&mut Place>) {
-        let (node, network) = (&self.node, &self.node.inner.attached.network);
+        let (node, network) = (&self.node, &self.node.attached().network);
         let mut socket = match network.accept(socket, peer).await {
             Ok(socket) => socket,
             Err(error) => {
@@ -147,7 +149,7 @@ impl Server {
             return;
         }
         let certificate = socket.peer_certificate().map(Arc::new);
-        let check = |message: &_| node.check_message(certificate.as_deref(), message);
+        let check = |message: &_| network.check_message(certificate.as_deref(), message);
         let mut connection = Connection::placed(node, socket, peer, place).checked(&check);
         if lacks_encryption {
             return connection.reject(426, PLAIN_REFUSED).await;
@@ -196,7 +198,7 @@ impl Server {
         // The channel ends each task when the other ends. This task holds the connection's place until then.
         let (mut here, there) = oneshot::channel::<()>();
         let (node, scope) = (self.node.clone(), self.scope);
-        self.node.inner.threads.run_at_home(move || {
+        self.node.threads().run_at_home(move || {
             let server = Self {
                 node,
                 scope,

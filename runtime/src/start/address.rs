@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
-use tracing::warn;
+use crate::machine::log::warn;
 
 /// The environment variables that name the address of a node on all addresses, in the order of their precedence.
 const IP_VARIABLES: [&str; 2] = ["LIBPROCESS_ADVERTISE_IP", "LIBPROCESS_IP"];

@@ -44,11 +44,13 @@ impl ToNode {
         tls: Result<Option<Arc<Tls>>, TlsError>,
         metrics: &Metrics,
     ) -> Self {
+        #[cfg(feature = "http")]
+        let http = HttpState::new(config.delegate, config.hostname, &config.limits, metrics);
         Self {
             #[cfg(feature = "http")]
-            http: HttpState::new(config.delegate, config.hostname, &config.limits, metrics),
+            tracer: Tracer::new(Arc::clone(&http.is_guarded), metrics),
             #[cfg(feature = "http")]
-            tracer: Tracer::new(metrics),
+            http,
             network: Network::new(config.world, tls, &config.limits, metrics),
         }
     }

@@ -14,9 +14,9 @@ pub use self::config::{NodeConfig, NodeError};
 use crate::actors::node::{Node, Parts, Ports};
 use crate::machine::metrics::Metrics;
 use crate::machine::world::World;
-use crate::remote::Identity;
+use crate::remote::{Admission, Identity};
 use crate::server::{Scope, serve};
-use crate::tls::Tls;
+use crate::tls::{Tls, TlsError};
 
 /// A configuration for [`Node::start`]. The crate `runtime-actors` has another one than [`NodeConfig`].
 pub trait Start {
@@ -66,6 +66,13 @@ impl Node {
         Self::offline_in(World::Real, Some(Arc::new(tls)))
     }
 
+    /// Creates a node without a port, whose connections are not encrypted even if those of the process are.
+    pub fn offline_unencrypted() -> Self {
+        let config = NodeConfig::new(([0, 0, 0, 0], 0).into());
+        let address = config.listen;
+        Self::create_with(config, Ok(None), address, None)
+    }
+
     fn offline_in(world: World, tls: Option<Arc<Tls>>) -> Self {
         Self::without_port(NodeConfig {
             world,
@@ -86,6 +93,19 @@ impl Node {
         address: SocketAddr,
         ports: Option<Ports<'_>>,
     ) -> Self {
+        let tls = match config.tls.take() {
+            None if config.world.has_threads() && ports.is_none() => Tls::of_process(),
+            tls => Ok(tls),
+        };
+        Self::create_with(config, tls, address, ports)
+    }
+
+    fn create_with(
+        mut config: NodeConfig,
+        tls: Result<Option<Arc<Tls>>, TlsError>,
+        address: SocketAddr,
+        ports: Option<Ports<'_>>,
+    ) -> Self {
         config.limits = config.limits.with_finite_times();
         let metrics = Metrics::new();
         if config.world.has_threads() {
@@ -95,18 +115,22 @@ impl Node {
                 daemon_logging::dropped_lines() as f64
             });
         }
-        let tls = match config.tls.take() {
-            None if config.world.has_threads() && ports.is_none() => Tls::of_process(),
-            tls => Ok(tls),
-        };
+        let identity = Identity::new(config.world.secret(), address.port() == 0);
+        let requires_address_match = config.require_peer_address_match;
+        let limits = config.limits.clone();
+        let filter = config.filter.take().or_else(|| config.world.filter());
+        let attached = ToNode::new(config, tls, &metrics);
         let parts = Parts {
             address,
-            identity: Identity::new(config.world.secret(), address.port() == 0),
-            require_peer_address_match: config.require_peer_address_match,
-            limits: config.limits.clone(),
-            filter: config.filter.take().or_else(|| config.world.filter()),
+            identity,
+            admission: Admission {
+                requires_address_match,
+                senders: attached.network.clone(),
+            },
+            limits,
+            filter,
             metrics: metrics.clone(),
-            attached: ToNode::new(config, tls, &metrics),
+            attached,
         };
         let ports = ports.unwrap_or_else(|| Ports {
             platform: parts.attached.network.clone(),
@@ -133,7 +157,7 @@ async fn start(config: NodeConfig) -> Result<Node, NodeError> {
         None => SocketAddr::new(listen.ip(), bound.port()),
     };
     let node = Node::create(config, address, None);
-    if let Some(tls) = node.inner.attached.network.tls.clone()? {
+    if let Some(tls) = node.attached().network.tls.clone()? {
         tls.check_server()?;
     }
     #[cfg(feature = "http")]

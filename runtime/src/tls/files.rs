@@ -10,10 +10,11 @@ use rustls::pki_types::pem::{self, PemObject as _, SectionKind};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 use thiserror::Error;
-use tracing::warn;
 use webpki::anchor_from_trusted_cert;
 use x509_cert::Certificate;
 use x509_cert::der::{Decode as _, Encode as _};
+
+use crate::machine::log::warn;
 
 /// Bit of a file's mode that lets every user read it.
 const READABLE_BY_ALL: u32 = 0o004;

@@ -26,11 +26,11 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, RwLock};
 use std::time::SystemTime;
 
+use crate::machine::log::warn;
 use crate::machine::sync::{read, write};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName};
 use thiserror::Error;
-use tracing::warn;
 
 use self::configs::Configs;
 pub use self::files::FileError;

@@ -144,7 +144,7 @@ impl Platform for Network {
 impl Node {
     /// Returns the world that the node lives in. For adapters, never for actors.
     pub fn world(&self) -> &World {
-        &self.inner.attached.network.world
+        &self.attached().network.world
     }
 
     /// Connects to another node or to an HTTP server, with encryption if the process's environment asks for it.
@@ -154,7 +154,7 @@ impl Node {
     ///
     /// If there is no connection, or the server's certificate is not acceptable.
     pub async fn connect(&self, address: SocketAddr, host: Option<&str>) -> io::Result<Socket> {
-        self.inner.attached.network.open(address, host).await
+        self.attached().network.open(address, host).await
     }
 
     /// Encrypts further connections because a server asks for it, without checks of certificates. Returns false if the
@@ -162,16 +162,16 @@ impl Node {
     ///
     /// So executors that were started before encryption was turned on don't lose their agent.
     pub fn encrypt_on_request(&self) -> bool {
-        self.inner.attached.network.encrypt_on_request()
+        self.attached().network.encrypt_on_request()
     }
 
     /// Returns whether connections are encrypted.
     pub fn is_encrypted(&self) -> bool {
-        matches!(self.inner.attached.network.tls, Ok(Some(_)))
+        matches!(self.attached().network.tls, Ok(Some(_)))
     }
 
     /// Returns whether only clients with a certificate can connect.
     pub fn requires_certificates(&self) -> bool {
-        matches!(&self.inner.attached.network.tls, Ok(Some(tls)) if tls.requires_certificates())
+        matches!(&self.attached().network.tls, Ok(Some(tls)) if tls.requires_certificates())
     }
 }

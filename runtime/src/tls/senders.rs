@@ -4,12 +4,12 @@ use std::sync::OnceLock;
 
 use runtime_core::Message as _;
 use runtime_core::libprocess::{Incoming, Peer};
-use tracing::warn;
 
 use super::Network;
 use crate::actors::hooks::CheckSenders;
 use crate::actors::node::Node;
-use crate::actors::request::{NoResponse, is_request};
+use crate::actors::request::NoResponse;
+use crate::machine::log::warn;
 use crate::machine::metrics::{Counter, Metrics};
 use crate::machine::platform::PeerCertificate;
 use crate::remote::control::is_control_message;
@@ -49,7 +49,7 @@ impl Guards {
                 "The client's certificate is not for the IP address of the sender.".to_owned(),
             );
         }
-        let ends_request = message.name == NoResponse::NAME && is_request(message.to.as_str());
+        let ends_request = message.name == NoResponse::NAME && message.is_response();
         if is_control_message(&message.name) || ends_request {
             return self.links.get().map_or(Ok(()), |guard| guard(certificate));
         }
@@ -61,7 +61,7 @@ impl Guards {
 impl Node {
     /// Returns whether a message needs a certificate for its sender's address.
     pub fn requires_sender_certificates(&self) -> bool {
-        matches!(&self.inner.attached.network.tls, Ok(Some(tls)) if tls.requires_sender_certificates())
+        self.attached().network.requires_sender_certificates()
     }
 
     /// Makes all messages of other nodes need a certificate for their sender's address, and lets `guard` decide about
@@ -71,7 +71,7 @@ impl Node {
         &self,
         guard: impl Fn(&PeerCertificate, &str) -> Result<(), String> + Send + Sync + 'static,
     ) {
-        (self.inner.attached.network.guards.messages).get_or_init(|| Box::new(guard));
+        (self.attached().network.guards.messages).get_or_init(|| Box::new(guard));
     }
 
     /// Lets `guard` decide about the nodes' own messages: links, exits, refusals and heartbeats. A refusal closes the
@@ -81,18 +81,28 @@ impl Node {
         &self,
         guard: impl Fn(&PeerCertificate) -> Result<(), String> + Send + Sync + 'static,
     ) {
-        (self.inner.attached.network.guards.links).get_or_init(|| Box::new(guard));
+        (self.attached().network.guards.links).get_or_init(|| Box::new(guard));
     }
 }
 
-impl CheckSenders for Node {
+impl Network {
+    /// Returns whether the node has a [guard of messages](Node::guard_messages).
+    pub(crate) fn guards_messages(&self) -> bool {
+        self.guards.messages.get().is_some()
+    }
+
+    fn requires_sender_certificates(&self) -> bool {
+        matches!(&self.tls, Ok(Some(tls)) if tls.requires_sender_certificates())
+    }
+}
+
+impl CheckSenders for Network {
     fn verifies_servers(&self) -> bool {
-        matches!(&self.inner.attached.network.tls, Ok(Some(tls)) if tls.verifies_servers())
+        matches!(&self.tls, Ok(Some(tls)) if tls.verifies_servers())
     }
 
     fn checks_senders(&self) -> bool {
-        self.inner.attached.network.guards.messages.get().is_some()
-            || self.requires_sender_certificates()
+        self.guards_messages() || self.requires_sender_certificates()
     }
 
     fn check_message(
@@ -100,7 +110,7 @@ impl CheckSenders for Node {
         certificate: Option<&PeerCertificate>,
         message: &Incoming,
     ) -> Result<(), String> {
-        let Network { tls, guards, .. } = &*self.inner.attached.network;
+        let Network { tls, guards, .. } = self;
         let is_pinned = matches!(tls, Ok(Some(tls)) if tls.is_pinned());
         if !self.checks_senders() || is_pinned && certificate.is_some() {
             return Ok(());

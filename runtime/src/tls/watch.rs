@@ -7,9 +7,10 @@ use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, SystemTime};
 
-use tracing::{info, warn};
+use tracing::info;
 
 use super::Tls;
+use crate::machine::log::warn;
 
 /// Time between looks at the files.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);

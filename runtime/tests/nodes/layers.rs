@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The folders of `src`, the lowest first. Those of one layer may import each other.
-const LAYERS: [&[&str]; 8] = [
+const LAYERS: [&[&str]; 9] = [
     &["machine"],
     CORE,
     &["tls"],
@@ -12,6 +12,7 @@ const LAYERS: [&[&str]; 8] = [
     &["observe"],
     &["server"],
     &["start"],
+    &["simulation"],
     &["former_paths"],
 ];
 const CORE: &[&str] = &["actors", "remote"];
@@ -64,7 +65,12 @@ fn no_folder_imports_from_a_higher_layer() {
 #[test]
 fn the_core_is_the_same_with_and_without_its_attachments() {
     for (file, line) in CORE.iter().flat_map(|it| code(source_folder().join(it))) {
-        let words = ["feature = \"http\"", "feature = \"tls\"", ".attached."];
+        let words = [
+            "feature = \"http\"",
+            "feature = \"tls\"",
+            ".attached.",
+            ".attached()",
+        ];
         let looks_up = words.iter().any(|it| line.contains(it));
         assert!(!looks_up, "{}: {line}", file.display());
     }

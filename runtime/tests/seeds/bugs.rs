@@ -2,8 +2,9 @@
 
 use std::any::Any;
 use std::sync::Arc;
+use std::time::Duration;
 
-use runtime::{Mail, MessageFilter, NodeConfig, Pid};
+use runtime::{Mail, Message as _, MessageFilter, NodeConfig, Pid};
 
 use crate::messages::{Note, Response};
 use crate::plan::{Kind, Machine, Plan, VICTIM};
@@ -22,11 +23,12 @@ pub enum Bug {
     NoticesSilenceEarly,
     OverfillsQueues,
     LosesResponses,
+    DelaysResponses,
     BelievesImpostors,
 }
 
 /// Each bug, and the rule that must find it.
-pub const BUGS: [(Bug, Rule); 8] = [
+pub const BUGS: [(Bug, Rule); 9] = [
     (Bug::RepeatsNotes, Rule::Order),
     (Bug::LosesNotesOfClients, Rule::NoGapFromLinker),
     (Bug::LosesNotesOfServers, Rule::NoGapToLinker),
@@ -34,6 +36,7 @@ pub const BUGS: [(Bug, Rule); 8] = [
     (Bug::NoticesSilenceEarly, Rule::LinkSurvives),
     (Bug::OverfillsQueues, Rule::LinkStands),
     (Bug::LosesResponses, Rule::RequestEnds),
+    (Bug::DelaysResponses, Rule::ResponseOrder),
     (Bug::BelievesImpostors, Rule::NoImpostor),
 ];
 
@@ -81,5 +84,10 @@ impl MessageFilter for Filter {
             _ => {}
         }
         true
+    }
+
+    fn delay(&self, mail: &Mail<'_>) -> Duration {
+        let is_delayed = self.bug == Bug::DelaysResponses && mail.name == Response::NAME;
+        Duration::from_millis(is_delayed.into())
     }
 }

@@ -150,6 +150,7 @@ impl Client {
             question,
             sent,
             handled: 0,
+            responded: None,
             outcome: None,
         });
         let [server, nobody] = ["server", "nobody"].map(|id| Pid::new(id, address(target)));
@@ -158,7 +159,7 @@ impl Client {
             Question::Plain | Question::Large | Question::Panic | Question::Stop => {
                 Self::send_request(number, &server, ask, context);
             }
-            Question::Later | Question::Hold => {
+            Question::BetweenNotes | Question::Later | Question::Hold => {
                 Self::send_request(number, &server, AskLater(ask), context);
             }
             Question::NoActor => Self::send_request(number, &nobody, ask, context),

@@ -22,6 +22,7 @@ pub struct Moment {
 pub struct Life {
     pub machine: Machine,
     pub name: String,
+    pub start: Duration,
     pub end: Option<Duration>,
 }
 
@@ -56,6 +57,8 @@ pub struct SentRequest {
     pub sent: Moment,
     /// Number of times that the server has handled it.
     pub handled: usize,
+    /// The time at which the response was sent, and by which life.
+    pub responded: Option<(Moment, usize)>,
     /// The number in its response, or the reason why there is none.
     pub outcome: Option<(Moment, Result<usize, AskError>)>,
 }
@@ -153,6 +156,7 @@ impl Recorder {
         lives.push(Life {
             machine,
             name: name.to_owned(),
+            start: now(),
             end: None,
         });
         Self {

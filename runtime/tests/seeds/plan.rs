@@ -96,6 +96,8 @@ pub enum Question {
     Plain,
     /// One of many whose responses together exceed the queue's limit.
     Large,
+    /// The server sends the asker a note, the response, and another note.
+    BetweenNotes,
     /// The server responds some seconds later.
     Later,
     /// The server holds its mailbox for longer than a link to a dead machine lasts, and then responds.
@@ -116,13 +118,14 @@ pub enum Question {
 }
 
 /// Each action, the share of seeds that have it, and its weight in those.
-const ACTIONS: [(Action, f64, u32); 15] = [
+const ACTIONS: [(Action, f64, u32); 16] = [
     (Action::Link, 0.6, 4),
     (Action::Send, 0.9, 8),
     (Action::Subscribe, 0.7, 6),
     (Action::Flood, 0.25, 1),
     (Action::Ask(Question::Plain), 1.0, 8),
     (Action::Ask(Question::Large), 0.4, 1),
+    (Action::Ask(Question::BetweenNotes), 0.6, 6),
     (Action::Ask(Question::Later), 0.7, 4),
     (Action::Ask(Question::Hold), 0.15, 1),
     (Action::Ask(Question::Panic), 0.3, 1),

@@ -21,8 +21,10 @@ const MAX_FAILURES: u64 = 10;
 const FULL_RUN: u64 = 200;
 /// Maximum share of a rule's cases that a full run may excuse.
 const MAX_EXCUSED: f64 = 0.5;
-const CASES: [(Rule, &str); 24] = [
+const CASES: [(Rule, &str); 26] = [
     (Rule::Order, "notes"),
+    (Rule::ResponseOrder, "responses and notes"),
+    (Rule::ResponseOrder, "responses and exits"),
     (Rule::NoGapFromLinker, "links with a loss"),
     (Rule::NoGapToLinker, "links with a loss"),
     (Rule::LinkEnds, "crashes"),

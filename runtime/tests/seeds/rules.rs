@@ -28,6 +28,8 @@ const HARMLESS_DELAY: Duration = Duration::from_secs(3);
 pub enum Rule {
     /// Messages between two actors arrive in order, and at most once.
     Order,
+    /// A response keeps its place among the responder's other messages, and comes before the responder's exit.
+    ResponseOrder,
     /// A link ends before a message arrives behind a gap in those of the linker.
     NoGapFromLinker,
     /// The same holds for the messages to the linker.

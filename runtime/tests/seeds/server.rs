@@ -10,7 +10,7 @@ use runtime::{Actor, Context, Declaration, ExitReason, Node, Pid, Placement, Rep
 use crate::history::{Incident, Links, Recorder, Run, now};
 use crate::messages::{Ask, AskLater, Note, Response, Subscribe};
 use crate::plan::{Kind, Machine, Question};
-use crate::stream::Stream;
+use crate::stream::{Shape, Stream};
 
 /// Time from the end of a server to the start of the next.
 const RESTART_DELAY: Duration = Duration::from_secs(2);
@@ -108,17 +108,24 @@ impl Server {
             }
             _ => {}
         }
+        self.record_response(&response);
         response
     }
 
     fn respond_later(
         &mut self,
-        _: &Pid,
+        from: &Pid,
         AskLater(ask): AskLater,
         reply: Reply<Response>,
         context: &mut Context<'_, Self>,
     ) {
         let response = self.handle(&ask);
+        if ask.question == Question::BetweenNotes {
+            self.notify_asker(&ask, from, context);
+            self.record_response(&response);
+            reply.send(response);
+            return self.notify_asker(&ask, from, context);
+        }
         let mut delay = Duration::from_millis(context.rng().random_range(0..5000));
         // Several holds in a row would outlast the timeout of requests.
         let is_hold = |(incident, _): &(Incident, _)| matches!(incident, Incident::Hold(_));
@@ -128,7 +135,30 @@ impl Server {
             (self.recorder).incident(Incident::Hold(self.recorder.machine), delay);
             context.hold_mailbox(&reply);
         }
-        context.after(delay, |_, _| reply.send(response));
+        context.after(delay, |server, _| {
+            server.record_response(&response);
+            reply.send(response);
+        });
+    }
+
+    fn notify_asker(&self, ask: &Ask, from: &Pid, context: &mut Context<'_, Self>) {
+        let history = self.recorder.run.history();
+        let asker = &history.lives[history.requests[ask.number].asker];
+        let stream = Stream {
+            recorder: self.recorder.clone(),
+            to: Pid::new(asker.name.as_str(), from.address),
+            machine: self.recorder.run.plan.owner_of_address(asker.machine),
+            link: None,
+            shape: Shape::ONE_NOTE,
+        };
+        drop(history);
+        stream.send(context);
+    }
+
+    fn record_response(&self, &Response { number, .. }: &Response) {
+        let moment = (self.recorder).event(format_args!("responds to request {number}"));
+        let request = &mut self.recorder.run.history().requests[number];
+        request.responded = Some((moment, self.recorder.life));
     }
 
     /// Records that a request has arrived. Returns its response.

@@ -32,6 +32,14 @@ impl Shape {
         waits_for_room: false,
     };
 
+    pub const ONE_NOTE: Self = Self {
+        notes: 1,
+        burst: 1,
+        pause: Duration::ZERO,
+        bytes: 0,
+        waits_for_room: true,
+    };
+
     /// Draws a stream that lasts less than a minute if nothing holds it up.
     pub fn draw(rng: &mut StdRng) -> Self {
         Self {

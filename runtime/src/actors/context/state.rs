@@ -1,24 +1,25 @@
 //! The state behind a [`Context`].
 
 use std::cell::RefCell;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use rand::rngs::StdRng;
 use runtime_core::Pid;
+use runtime_core::libprocess::{Envelope, RequestNumber};
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
 use super::{Context, Timer};
 use crate::actors::actor::Actor;
+use crate::actors::event::{Answer, Event};
 use crate::actors::family::Ownership;
 use crate::actors::hooks::{Notes, mark};
-use crate::actors::mailbox::{Event, Mailbox};
+use crate::actors::mailbox::Mailbox;
 use crate::actors::node::Node;
 use crate::actors::records::Pending;
-use crate::actors::request::is_request;
 use crate::remote::Origin;
 
 /// Maximum number of unanswered requests that a supervised actor remembers. Those that it passes on to other actors
@@ -27,6 +28,9 @@ const MAX_OPEN_REQUESTS: usize = 10_000;
 
 /// A closure over an actor.
 pub(crate) type Call<A> = Box<dyn FnOnce(&mut A, &mut Context<'_, A>) + Send>;
+
+/// A closure over an actor and the end of its request.
+pub(crate) type OnAnswer<A> = Box<dyn FnOnce(&mut A, Answer, &mut Context<'_, A>) + Send>;
 
 /// The state that the host keeps for its actor between events.
 pub(crate) struct Core<A: Actor> {
@@ -37,7 +41,7 @@ pub(crate) struct Core<A: Actor> {
     pub(crate) holds: usize,
     /// The askers of the requests that a supervised actor has begun and not answered. Their links outlast a
     /// restart, so they are told of a panic one by one.
-    pub(crate) open_requests: RefCell<BTreeSet<Pid>>,
+    pub(crate) unanswered: RefCell<BTreeMap<RequestNumber, Pid>>,
     /// Whether the actor has asked to end. It is then never restarted.
     pub(crate) is_stopping: bool,
     /// The longest time for which its end is put off, while it is.
@@ -45,12 +49,16 @@ pub(crate) struct Core<A: Actor> {
     pub(super) stop_timer: Option<Timer>,
     /// The connection by which the present message came, if it crossed one.
     pub(crate) peer: Option<Origin>,
+    /// The number of the present message, if it is a request.
+    pub(crate) request: Option<RequestNumber>,
     /// Additions to the record of the present event, while it is traced.
     pub(crate) notes: Option<Box<Notes>>,
     pub(crate) created: Instant,
     /// Tasks that wait for a timer or run a call. A timer has a closure to call.
     tasks: HashMap<u64, (AbortHandle, Option<Call<A>>)>,
-    pub(super) next_task: u64,
+    /// The actor's own requests, by the keys of the tasks that wait for their timeouts.
+    asked: HashMap<u64, OnAnswer<A>>,
+    next_task: u64,
     pub(super) rng: Option<Box<StdRng>>,
 }
 
@@ -61,14 +69,16 @@ impl<A: Actor> Core<A> {
             node,
             ownership,
             holds: 0,
-            open_requests: RefCell::default(),
+            unanswered: RefCell::default(),
             is_stopping: false,
             stop_delay: None,
             stop_timer: None,
             peer: None,
+            request: None,
             notes: None,
             created: Instant::now(),
             tasks: HashMap::new(),
+            asked: HashMap::new(),
             next_task: 0,
             rng: None,
         }
@@ -79,21 +89,52 @@ impl<A: Actor> Core<A> {
         self.is_stopping && self.stop_delay.is_none()
     }
 
-    /// Notes the sender of a message, if it awaits a response from a supervised actor.
-    pub(crate) fn open_request(&mut self, sender: &Pid) {
-        if matches!(self.ownership, Ownership::Head(_)) && is_request(sender.id.as_str()) {
-            let open = self.open_requests.get_mut();
-            if open.len() >= MAX_OPEN_REQUESTS {
-                open.pop_first();
+    /// Notes the message that the actor handles now.
+    pub(crate) fn begin_message(&mut self, envelope: &Envelope, origin: Option<Origin>) {
+        self.peer = origin;
+        self.request = envelope.request();
+        if let Some(number) = self.request
+            && matches!(self.ownership, Ownership::Head(_))
+        {
+            let unanswered = self.unanswered.get_mut();
+            if unanswered.len() >= MAX_OPEN_REQUESTS {
+                unanswered.pop_first();
                 self.node.inner.requests_forgotten.increment();
             }
-            open.insert(sender.clone());
+            unanswered.insert(number, envelope.from.clone());
         }
     }
 
-    /// Notes that an asker awaits nothing more.
-    pub(crate) fn close_request(&self, asker: &Pid) {
-        self.open_requests.borrow_mut().remove(asker);
+    /// Notes that an asker awaits nothing more, if this is the envelope of a response.
+    pub(crate) fn note_answer(&self, envelope: &Envelope) {
+        if let Some(number) = envelope.response() {
+            self.unanswered.borrow_mut().remove(&number);
+        }
+    }
+
+    /// Returns the key that the next task gets.
+    pub(crate) fn next_key(&self) -> u64 {
+        self.next_task
+    }
+
+    /// Awaits an [`Event::Answer`] under the next key. `timeout` returns the one that ends the wait.
+    pub(crate) fn start_request(
+        &mut self,
+        pending: Pending,
+        receiver: &Pid,
+        then: OnAnswer<A>,
+        timeout: impl Future<Output = Event> + 'static,
+    ) {
+        let key = self.start(pending, None, timeout);
+        self.asked.insert(key, then);
+        self.mailbox
+            .activity(|activity| activity.receivers.insert(key, receiver.clone()));
+    }
+
+    /// Forgets a request. Returns its closure, unless it has ended before.
+    pub(crate) fn finish_request(&mut self, key: u64) -> Option<OnAnswer<A>> {
+        self.finish(key);
+        self.asked.remove(&key)
     }
 
     /// Starts a task whose result comes back as an event. Returns its key.
@@ -116,8 +157,10 @@ impl<A: Actor> Core<A> {
     pub(crate) fn finish(&mut self, key: u64) -> Option<Call<A>> {
         let (task, then) = self.tasks.remove(&key)?;
         task.abort();
-        self.mailbox
-            .activity(|activity| activity.pending.remove(&key));
+        self.mailbox.activity(|activity| {
+            activity.pending.remove(&key);
+            activity.receivers.remove(&key);
+        });
         then
     }
 }

@@ -4,24 +4,42 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
+use runtime_core::libprocess::Envelope;
 use runtime_core::{Codec, LocalMessage, Message, Pid};
-use tracing::warn;
 
 use super::Node;
+use crate::actors::event::{Body, Event, Letter};
 use crate::actors::filter::Mail;
-use crate::actors::mailbox::{Body, Event, MAILBOX_POLL_INTERVAL, Mailbox};
+use crate::actors::mailbox::{MAILBOX_POLL_INTERVAL, Mailbox};
 use crate::actors::records::{Kind, Reason, Waiting};
-use crate::actors::request::is_request;
-use crate::remote::Origin;
+use crate::machine::log::warn;
 
 /// Size of the buffer in which a message is encoded at first. Most need no larger one.
 const USUAL_BODY_BYTES: usize = 256;
+
+/// The fate of a message that has reached its receiver's node.
+pub(crate) enum Delivery {
+    /// It waits in this mailbox, whose limits hold its sender back.
+    Queued(Arc<Mailbox>),
+    /// It has ended a request.
+    Answered,
+    Dropped,
+}
+
+impl Delivery {
+    pub(crate) fn mailbox(self) -> Option<Arc<Mailbox>> {
+        match self {
+            Self::Queued(mailbox) => Some(mailbox),
+            Self::Answered | Self::Dropped => None,
+        }
+    }
+}
 
 impl Node {
     /// Sends a message in the name of an actor. A response to a request waits for room, where another message would be
     /// dropped.
     pub fn send<M: Message>(&self, from: &Pid, to: &Pid, message: M) {
-        self.filter(from, to, M::NAME, message, Self::send_unfiltered);
+        self.post(Envelope::read(from.clone(), to.clone()), message);
     }
 
     /// Returns whether the receiver can take another message: its mailbox is within its [limits](crate::Limits), as far
@@ -57,72 +75,98 @@ impl Node {
 impl Node {
     /// Sends a message in the name of an actor, past the [`MessageFilter`](crate::MessageFilter).
     pub fn send_unfiltered<M: Message>(&self, from: &Pid, to: &Pid, message: M) {
-        if self.is_here(to) {
-            return self.send_here(from, to, M::NAME.into(), Body::Local(Box::new(message)));
-        }
-        let mut body = Vec::with_capacity(USUAL_BODY_BYTES);
-        match message.encode(M::CODEC, &mut body) {
-            Ok(()) => self.send_encoded(from, to, M::NAME, M::CODEC, &body),
-            Err(error) => {
-                warn!(%from, %to, name = M::NAME, %error, "can't encode a message");
-                let reason = Reason::Unencodable(error.to_string());
-                self.inner.peers.drop_message(from, to, M::NAME, reason);
-            }
-        }
+        self.post_unfiltered(Envelope::read(from.clone(), to.clone()), message);
     }
 
     /// Sends a message between two actors of this node.
     pub fn send_local<M: LocalMessage>(&self, from: &Pid, to: &Pid, message: M) {
-        self.filter(from, to, M::NAME, message, Self::send_local_unfiltered);
+        let envelope = Envelope::read(from.clone(), to.clone());
+        self.filter(envelope, M::NAME, message, |node, envelope, message| {
+            node.post_here(envelope, M::NAME.into(), Body::Local(Box::new(message)));
+        });
     }
 
     /// Sends a message between two actors of this node, past the filter.
     pub fn send_local_unfiltered<M: LocalMessage>(&self, from: &Pid, to: &Pid, message: M) {
-        self.send_here(from, to, M::NAME.into(), Body::Local(Box::new(message)));
+        let envelope = Envelope::read(from.clone(), to.clone());
+        self.post_here(envelope, M::NAME.into(), Body::Local(Box::new(message)));
     }
 
     /// Sends an encoded message.
     pub fn send_encoded(&self, from: &Pid, to: &Pid, name: &str, codec: Codec, body: &[u8]) {
-        if self.is_here(to) {
+        let envelope = Envelope::read(from.clone(), to.clone());
+        if self.is_here(&envelope) {
             let bytes = bytes::Bytes::copy_from_slice(body);
-            self.send_here(
-                from,
-                to,
+            self.post_here(
+                envelope,
                 name.to_owned().into(),
                 Body::Encoded { codec, bytes },
             );
         } else {
-            let cause = self.inner.marker.mark(true, name, Some(from), to);
-            let traced = cause.zip(self.inner.recorder.as_ref());
-            let mark = traced.map(|(cause, recorder)| recorder.sent(self, cause, from, to, name));
-            self.inner.peers.send(mark, from, to, name, codec, body);
+            self.post_to_peer(&envelope, name, codec, body);
         }
+    }
+
+    /// Sends a plain message, a request or a response.
+    pub(crate) fn post<M: Message>(&self, envelope: Envelope, message: M) {
+        self.filter(envelope, M::NAME, message, Self::post_unfiltered);
+    }
+
+    fn post_unfiltered<M: Message>(&self, envelope: Envelope, message: M) {
+        if self.is_here(&envelope) {
+            return self.post_here(envelope, M::NAME.into(), Body::Local(Box::new(message)));
+        }
+        let mut body = Vec::with_capacity(USUAL_BODY_BYTES);
+        match message.encode(M::CODEC, &mut body) {
+            Ok(()) => self.post_to_peer(&envelope, M::NAME, M::CODEC, &body),
+            Err(error) => {
+                let Envelope { from, to, .. } = &envelope;
+                warn!(%from, %to, name = M::NAME, %error, "can't encode a message");
+                let reason = Reason::Unencodable(error.to_string());
+                self.inner.peers.drop_message(&envelope, M::NAME, reason);
+            }
+        }
+    }
+
+    fn post_to_peer(&self, envelope: &Envelope, name: &str, codec: Codec, body: &[u8]) {
+        let Envelope { from, to, .. } = envelope;
+        let cause = self.inner.marker.mark(true, name, Some(from), to);
+        let traced = cause.zip(self.inner.recorder.as_ref());
+        let mark = traced.map(|(cause, recorder)| recorder.sent(self, cause, from, to, name));
+        self.inner.peers.send(mark, envelope, name, codec, body);
+    }
+
+    fn post_here(&self, envelope: Envelope, name: Cow<'static, str>, body: Body) {
+        let letter = Letter {
+            envelope,
+            body,
+            origin: None,
+        };
+        self.deliver(name, letter);
     }
 
     /// Returns whether a receiver is on this node. An asker on another node may have the same address, as two containers
     /// behind forwarded ports can.
-    fn is_here(&self, to: &Pid) -> bool {
-        to.address == self.address()
-            && !(is_request(to.id.as_str()) && self.inner.peers.has_request(to))
+    fn is_here(&self, envelope: &Envelope) -> bool {
+        envelope.to.address == self.address() && !self.inner.peers.has_request(envelope)
     }
 
     /// Calls `send`, unless the filter drops the message.
     fn filter<M: Send + 'static>(
         &self,
-        from: &Pid,
-        to: &Pid,
+        envelope: Envelope,
         name: &'static str,
         mut message: M,
-        send: fn(&Self, &Pid, &Pid, M),
+        send: fn(&Self, Envelope, M),
     ) {
         let Some(filter) = &self.inner.filter else {
-            return send(self, from, to, message);
+            return send(self, envelope, message);
         };
-        let node = self;
+        // With reply addresses, a filter can send a request or response of its own.
         let mail = Mail {
-            node,
-            from,
-            to,
+            node: self,
+            from: &envelope.written_sender(),
+            to: &envelope.written_receiver(),
             name,
         };
         if !filter.passes(&mail, &mut message) {
@@ -130,39 +174,40 @@ impl Node {
         }
         let delay = filter.delay(&mail);
         if delay.is_zero() {
-            return send(self, from, to, message);
+            return send(self, envelope, message);
         }
-        let (node, from, to) = (self.clone(), from.clone(), to.clone());
+        let node = self.clone();
         self.inner.threads.spawn_at_home(async move {
             tokio::time::sleep(delay).await;
-            send(&node, &from, &to, message);
+            send(&node, envelope, message);
         });
     }
 
-    fn send_here(&self, from: &Pid, to: &Pid, name: Cow<'static, str>, body: Body) {
-        self.deliver(from.clone(), to.id.as_str(), name, body, None);
-    }
-
-    /// Puts a message into the mailbox of an actor of this node. Returns that, or `None` if there is no such actor.
-    pub(crate) fn deliver(
-        &self,
-        from: Pid,
-        to: &str,
-        name: Cow<'static, str>,
-        body: Body,
-        peer: Option<Origin>,
-    ) -> Option<Arc<Mailbox>> {
-        let Some(mailbox) = self.find(to) else {
-            let reason = Reason::NoSuchActor;
-            self.refuse(peer.as_ref(), &from, &self.pid(to), &name, &reason);
-            self.dropped(to, &name, &from, reason);
-            return None;
+    /// Puts a message into the mailbox of an actor of this node, or ends the request that it responds to.
+    pub(crate) fn deliver(&self, name: Cow<'static, str>, letter: Letter) -> Delivery {
+        let envelope = &letter.envelope;
+        if let Some(tell) = (envelope.response()).and_then(|number| self.inner.requests.end(number))
+        {
+            tell(Ok((name, letter)));
+            return Delivery::Answered;
+        }
+        // An actor may have a name that looks like a reply address.
+        let Some(mailbox) = self.find(envelope.written_receiver().id.as_str()) else {
+            self.refuse(
+                letter.origin.as_ref(),
+                envelope,
+                &name,
+                &Reason::NoSuchActor,
+            );
+            let now = self.platform().wall_time();
+            self.inner.drops.note_missing_receiver(now, envelope, &name);
+            return Delivery::Dropped;
         };
-        match mailbox.push(name, Event::Message { from, body, peer }) {
-            None => Some(mailbox),
+        match mailbox.push(name, Event::Message(letter)) {
+            None => Delivery::Queued(mailbox),
             Some(refused) => {
-                self.dropped_at_end(to, &refused);
-                None
+                self.dropped_at_end(mailbox.pid.id.as_str(), &refused);
+                Delivery::Dropped
             }
         }
     }

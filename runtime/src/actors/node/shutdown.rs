@@ -51,6 +51,7 @@ impl Node {
 
     async fn free_everything(self) {
         Mailbox::end_all(self.mailboxes()).await;
+        self.inner.requests.fail_all();
         self.flush(FLUSH_TIMEOUT).await;
         // The connections can't end in order if their thread has ended.
         let _ = tokio::time::timeout(FLUSH_TIMEOUT, self.inner.peers.close()).await;

@@ -27,6 +27,8 @@ pub struct Activity {
     pub slowest: Option<Slowest>,
     /// Timers and calls that the actor waits for, by their keys in its context.
     pub pending: BTreeMap<u64, Pending>,
+    /// The receivers of those among them that are requests.
+    pub(crate) receivers: BTreeMap<u64, Pid>,
     /// Messages that the actor does not take.
     pub unknown: u64,
     /// Messages that could not be decoded.

@@ -3,11 +3,12 @@
 use std::collections::VecDeque;
 use std::fmt;
 use std::sync::Mutex;
+use std::time::Duration;
 
 use runtime_core::Pid;
+use runtime_core::libprocess::Envelope;
 use serde::{Deserialize, Serialize};
 
-use crate::actors::request::is_request;
 use crate::machine::metrics::registry::{Counter, Registry};
 use crate::machine::sync::lock;
 
@@ -58,12 +59,6 @@ pub(crate) fn clip(text: &str) -> &str {
     text.get(..end).unwrap_or_default()
 }
 
-/// Returns the node of a receiver that awaits a response, which is empty for this node.
-fn asker_node(receiver: &str) -> Option<&str> {
-    let (id, node) = receiver.split_once('@').unwrap_or((receiver, ""));
-    is_request(id).then_some(node)
-}
-
 /// Equal messages that were dropped.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -105,14 +100,7 @@ impl Drops {
     }
 
     /// Records a dropped message. `now` is the time since 1970.
-    pub(crate) fn note(
-        &self,
-        now: std::time::Duration,
-        to: &str,
-        name: &str,
-        from: &Pid,
-        reason: Reason,
-    ) {
+    pub(crate) fn note(&self, now: Duration, to: &str, name: &str, from: &Pid, reason: Reason) {
         match reason {
             Reason::NoSuchActor | Reason::Ended => self.no_such_actor.increment(),
             Reason::NobodyTakesIt => self.nobody_takes_it.increment(),
@@ -122,21 +110,23 @@ impl Drops {
             Reason::PeerFull => self.peer_full.increment(),
             Reason::ConnectionLost => self.lost.increment(),
         }
-        let reason = reason.to_string();
-        let mut recent = lock(&self.recent);
-        // Each request has a sender of its own, which also receives its response. These would soon fill the list.
-        let is_same_sender = |known: &Pid| {
-            let are_requests = is_request(known.id.as_str()) && is_request(from.id.as_str());
-            known == from || (are_requests && known.address == from.address)
+        self.add(now, to, name, from, reason.to_string());
+    }
+
+    /// Records a message for an actor that doesn't exist, or a response that has come too late.
+    pub(crate) fn note_missing_receiver(&self, now: Duration, envelope: &Envelope, name: &str) {
+        let reason = match envelope.response() {
+            Some(_) => "its request has already ended".to_owned(),
+            None => Reason::NoSuchActor.to_string(),
         };
-        let asker = asker_node(to);
-        let is_same_receiver =
-            |known: &str| known == to || (asker.is_some() && asker_node(known) == asker);
-        let known = recent.iter().rposition(|it| {
-            it.name == name
-                && it.reason == reason
-                && is_same_receiver(&it.to)
-                && is_same_sender(&it.from)
+        self.no_such_actor.increment();
+        self.add(now, envelope.to.id.as_str(), name, &envelope.from, reason);
+    }
+
+    fn add(&self, now: Duration, to: &str, name: &str, from: &Pid, reason: String) {
+        let mut recent = lock(&self.recent);
+        let known = recent.iter().rposition(|known| {
+            known.name == name && known.reason == reason && known.to == to && known.from == *from
         });
         let count = known
             .and_then(|at| recent.remove(at))
@@ -167,24 +157,8 @@ impl Drops {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
     use crate::machine::metrics::registry::Unpublished;
-
-    #[test]
-    fn requests_of_one_node_share_a_row_and_so_do_late_responses() {
-        let drops = Drops::new(&Unpublished);
-        for number in 0..3 {
-            let id = format!("request-{}", uuid::Uuid::from_u128(number));
-            let from = Pid::new(id.as_str(), ([127, 0, 0, 1], 1).into());
-            drops.note(Duration::ZERO, "b", "Ask", &from, Reason::NoSuchActor);
-            let responder = Pid::new("b", from.address);
-            drops.note(Duration::ZERO, &id, "Late", &responder, Reason::NoSuchActor);
-        }
-        let counts: Vec<_> = drops.list(None).iter().map(|it| it.count).collect();
-        assert_eq!(counts, [3, 3]);
-    }
 
     #[test]
     fn equal_drops_are_counted_and_the_oldest_removed() {

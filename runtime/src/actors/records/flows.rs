@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use crate::actors::request::is_request;
+use runtime_core::libprocess::CALLER;
 
 /// Maximum number of pairs of sender and receiver in one table. Further ones are counted as [`OTHERS`].
 const MAX_FLOWS: usize = 32;
@@ -45,10 +45,8 @@ impl Flows {
     /// Counts a message. Actors of other nodes are counted together if their names differ only by a number or a UUID.
     /// Returns the position of its flow, which never changes.
     pub(crate) fn count(&mut self, own: &str, other: &str, place: Place) -> usize {
-        // Each request has a short-lived actor, and these would soon fill the table.
-        let own = if is_request(own) { family(own) } else { own };
         let place = match place {
-            Place::Here if is_request(other) => Place::Outside,
+            Place::Here if other == CALLER => Place::Outside,
             place => place,
         };
         let is_here = place == Place::Here;
@@ -110,31 +108,16 @@ mod tests {
         flows.count("a", "slave(1)", node(1));
         flows.count("a", "slave(2)", node(2));
         flows.count("a", "slave(1)", Place::Here);
-        flows.count(
-            "a",
-            "request-67e55044-10b1-426f-9247-bb680e5fe0c8",
-            Place::Here,
-        );
+        flows.count("a", CALLER, Place::Here);
         flows.count("a", "driver-67e55044-10b1-426f-9247-bb680e5fe0c8", node(3));
         let found = flows.0.iter().map(|it| (&*it.other, it.place, it.count));
         let expected = [
             ("slave", Place::Outside, 2),
             ("slave(1)", Place::Here, 1),
-            ("request", Place::Outside, 1),
+            (CALLER, Place::Outside, 1),
             ("driver", node(3), 1),
         ];
         assert_eq!(found.collect::<Vec<_>>(), expected);
-    }
-
-    #[test]
-    fn requests_to_another_node_share_a_row() {
-        let mut flows = Flows::default();
-        for number in 0..100 {
-            let own = format!("request-{}", uuid::Uuid::from_u128(number));
-            flows.count(&own, "bank", node(1));
-        }
-        let found = Vec::from_iter(flows.0.iter().map(|it| (&*it.own, it.count)));
-        assert_eq!(found, [("request", 100)]);
     }
 
     #[test]

@@ -13,9 +13,7 @@ struct Topic {
 
 fn topics(node: &Node) -> Vec<Topic> {
     let mut topics: Vec<_> = node
-        .inner
-        .attached
-        .http
+        .http()
         .site
         .list()
         .into_iter()

@@ -42,9 +42,7 @@ fn add(node: &Node, path: &str, help: Help, respond: fn(&Metrics, &Request) -> R
         let metrics = here.metrics().clone();
         here.compute_response(responder, move || respond(&metrics, &request));
     };
-    node.inner
-        .attached
-        .http
+    node.http()
         .site
         .add("metrics", path, Published::later(help, serve));
 }

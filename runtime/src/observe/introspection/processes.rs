@@ -20,15 +20,7 @@ pub(super) fn processes(node: &Node, request: &Request) -> Response {
     let actors = actors.iter().filter(|it| is_wanted(it.pid.id.as_str()));
     let mut all: Vec<_> = actors.map(|mailbox| process(node, mailbox)).collect();
     // Clients of Apache Mesos look for processes such as `metrics` and `version` here.
-    let mut built_in: Vec<_> = node
-        .inner
-        .attached
-        .http
-        .site
-        .list()
-        .into_iter()
-        .map(|it| it.0)
-        .collect();
+    let mut built_in: Vec<_> = node.http().site.list().into_iter().map(|it| it.0).collect();
     built_in.dedup();
     built_in.retain(|id| is_wanted(id));
     all.extend(built_in.iter().map(|id| json!({"id": id, "events": []})));
@@ -89,11 +81,18 @@ fn event(event: &Waiting) -> Value {
 /// Lists the calls that have not ended, and the time until the next timer fires.
 fn waits_for(activity: &Activity) -> Value {
     let pending = activity.pending.values();
-    let timers = pending
-        .clone()
-        .filter_map(|it| Some(it.delay?.saturating_sub(it.since.elapsed())));
-    let calls = pending.filter(|it| it.delay.is_none());
-    let calls = calls.map(|it| json!({"name": it.name, "for_ms": millis(it.since.elapsed())}));
+    let timers = pending.filter_map(|it| Some(it.delay?.saturating_sub(it.since.elapsed())));
+    let calls = activity
+        .pending
+        .iter()
+        .filter(|(_, call)| call.delay.is_none());
+    let calls = calls.map(|(key, call)| {
+        let mut view = json!({"name": call.name, "for_ms": millis(call.since.elapsed())});
+        if let (Some(view), Some(receiver)) = (view.as_object_mut(), activity.receivers.get(key)) {
+            view.insert("receiver".to_owned(), json!(receiver));
+        }
+        view
+    });
     json!({
         "calls": calls.collect::<Vec<_>>(),
         "timers": timers.clone().count(),

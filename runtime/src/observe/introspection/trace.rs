@@ -8,7 +8,7 @@ use crate::http::{Method, Request, Response};
 use crate::observe::trace::tracer::{Beginning, MAX_EVENTS};
 
 pub(super) fn trace(node: &Node, request: &Request) -> Response {
-    let tracer = &node.inner.attached.tracer;
+    let tracer = &node.attached().tracer;
     let expected = if request.path().is_empty() {
         &[Method::Get, Method::Head][..]
     } else {

@@ -135,27 +135,29 @@ fn events(activity: &Activity) -> Vec<EventView> {
 
 fn waits(activity: &Activity, now: Instant) -> Vec<WaitView> {
     let mut groups = BTreeMap::new();
-    for pending in activity.pending.values() {
+    for (key, pending) in &activity.pending {
         let age = now - pending.since;
         let (kind, time) = match pending.delay {
             Some(delay) => (WaitKind::Timer, delay.saturating_sub(age)),
             None if pending.is_work => (WaitKind::Work, age),
             None => (WaitKind::Watch, age),
         };
-        let (count, shown) = groups.entry((kind, pending.name)).or_insert((0, time));
-        *count += 1;
         // The oldest call comes first.
+        let group = groups
+            .entry((kind, pending.name))
+            .or_insert_with(|| WaitView {
+                name: pending.name.to_owned(),
+                kind,
+                count: 0,
+                ms: millis(time),
+                receiver: activity.receivers.get(key).cloned(),
+            });
+        group.count += 1;
         if kind == WaitKind::Timer {
-            *shown = time.min(*shown);
+            group.ms = group.ms.min(millis(time));
         }
     }
-    let view = |((kind, name), (count, time)): ((WaitKind, &str), (usize, Duration))| WaitView {
-        name: name.to_owned(),
-        kind,
-        count,
-        ms: millis(time),
-    };
-    groups.into_iter().map(view).collect()
+    groups.into_values().collect()
 }
 
 fn trouble(actor: &ActorView) -> Option<String> {
@@ -171,10 +173,11 @@ fn trouble(actor: &ActorView) -> Option<String> {
     let work = actor.waits.iter().filter(|it| it.kind == WaitKind::Work);
     let oldest = work.max_by(|a, b| a.ms.total_cmp(&b.ms))?;
     let time = seconds(oldest.ms)?;
-    Some(format!(
-        "has been waiting for \"{}\" for {time}",
-        oldest.name
-    ))
+    let name = &oldest.name;
+    Some(match &oldest.receiver {
+        Some(receiver) => format!("has been waiting for {receiver} to answer {name} for {time}"),
+        None => format!("has been waiting for \"{name}\" for {time}"),
+    })
 }
 
 fn millis(duration: Duration) -> f64 {

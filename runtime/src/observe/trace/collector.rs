@@ -11,7 +11,7 @@ use runtime_core::Pid;
 use serde::{Deserialize, Serialize};
 
 use super::event::{Arrival, SENT, TraceEvent, event_id, trace_id};
-use super::tracer::{COLLECTOR, Tracer};
+use super::tracer::{COLLECTOR, Tracer, is_shared};
 
 /// A record of the sending node.
 #[derive(Serialize, Deserialize)]
@@ -22,7 +22,7 @@ runtime_core::message!(Report = "runtime.TraceReport");
 /// The name of the message by which a node reports to the one that records a trace.
 pub const TRACE_REPORT: &str = <Report as runtime_core::Message>::NAME;
 
-/// The actor that takes the records of other nodes. It exists from a node's first recording on.
+/// The actor that takes the records of other nodes. It exists from a node's first recording or shared trace on.
 struct Collector(Arc<Tracer>);
 
 impl Actor for Collector {
@@ -34,17 +34,26 @@ impl Actor for Collector {
 }
 
 impl Collector {
-    fn collect(&mut self, from: &Pid, Report(event): Report, _: &mut Context<'_, Self>) {
-        if let Ok(trace) = u128::from_str_radix(&event.trace, 16) {
-            let node = from.address;
-            self.0.record(trace, TraceEvent { node, ..event });
+    fn collect(&mut self, from: &Pid, Report(mut event): Report, context: &mut Context<'_, Self>) {
+        let Ok(trace) = u128::from_str_radix(&event.trace, 16) else {
+            return;
+        };
+        // The events of a shared trace return by the way on which it has spread, so that no node needs a port.
+        if is_shared(trace) {
+            record(context.node(), &self.0, trace, event);
+        } else {
+            event.node = from.address;
+            self.0.record(trace, event);
         }
     }
 }
 
 /// Spawns the collector, unless it exists.
 pub(super) fn spawn(node: &Node, tracer: &Arc<Tracer>) {
-    let _ = node.spawn(COLLECTOR, Collector(Arc::clone(tracer)), Placement::Here);
+    if node.find(COLLECTOR).is_none() {
+        // Another thread may have been quicker.
+        let _ = node.spawn(COLLECTOR, Collector(Arc::clone(tracer)), Placement::Here);
+    }
 }
 
 /// Creates the record of a message that leaves now.
@@ -78,7 +87,9 @@ pub(super) fn departure(
 
 /// Keeps a record of this node, and reports it if its trace began on another one.
 pub(super) fn record(node: &Node, tracer: &Tracer, trace: u128, event: TraceEvent) {
-    if let Some((origin, event)) = tracer.record(trace, event) {
+    if let Some((origin, event)) = tracer.record(trace, event)
+        && origin != node.address()
+    {
         let (from, to) = (node.pid(COLLECTOR), Pid::new(COLLECTOR, origin));
         mark::within(None, || node.send(&from, &to, Report(event)));
     }

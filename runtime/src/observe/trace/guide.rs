@@ -66,7 +66,7 @@ impl<A: Actor> Context<'_, A> {
         let core = &mut *self.core;
         Trace {
             node: &core.node,
-            tracer: &core.node.inner.attached.tracer,
+            tracer: &core.node.attached().tracer,
             me: &core.mailbox.pid,
             notes: &mut core.notes,
         }

@@ -33,11 +33,18 @@ const MAX_LISTED: usize = 50;
 /// Time for which a finished trace is still followed, so that the last records of other nodes can arrive.
 const FINISH_GRACE: Duration = Duration::from_secs(2);
 
+/// The first four bytes of a trace that other nodes follow without a recording of their own.
+const SHARED_PREFIX: u128 = 0x5348_4152;
+/// Time for which a node follows such a trace. A periodic timer could prolong it for ever.
+const SHARED_DURATION: Duration = Duration::from_secs(60);
+
 /// The events with which a recording begins traces.
 #[derive(Debug)]
 pub(crate) enum Beginning {
     /// Messages and requests that match.
     Messages(Pattern),
+    /// The next message with this name. If `is_shared`, the nodes that it reaches report their events.
+    OneMessage { name: String, is_shared: bool },
     /// Those that actors propose for a topic, until one is found whose title contains `about`.
     Topic { topic: String, about: String },
 }
@@ -47,6 +54,8 @@ struct Followed {
     until: Instant,
     /// `None` for a trace of another node.
     subject: Option<Subject>,
+    /// The node from which a shared trace has come, and which gets its events.
+    source: Option<SocketAddr>,
 }
 
 #[derive(Default)]
@@ -84,13 +93,30 @@ impl State {
         }
     }
 
-    fn follow(&mut self, trace: u128, subject: Option<Subject>) {
+    fn follow(&mut self, trace: u128, subject: Option<Subject>, source: Option<SocketAddr>) {
         if self.followed.len() >= MAX_FOLLOWED {
             self.followed.shift_remove_index(0);
         }
-        let until = Instant::now() + MAX_DURATION;
-        self.followed.insert(trace, Followed { until, subject });
+        let duration = if is_shared(trace) {
+            SHARED_DURATION
+        } else {
+            MAX_DURATION
+        };
+        let until = Instant::now() + duration;
+        self.followed.insert(
+            trace,
+            Followed {
+                until,
+                subject,
+                source,
+            },
+        );
     }
+}
+
+/// Returns whether a trace asks the nodes that it reaches for their events.
+pub(super) fn is_shared(trace: u128) -> bool {
+    trace >> 96 == SHARED_PREFIX
 }
 
 /// The traces of one node. While nothing is traced, its callers read a flag and take no lock.
@@ -99,6 +125,8 @@ pub(crate) struct Tracer {
     may_begin: Arc<AtomicBool>,
     /// False if there are no keys.
     may_resume: AtomicBool,
+    /// Whether the node has a guard. Not everybody may then see its traces, so it follows no shared ones.
+    is_guarded: Arc<AtomicBool>,
     /// Random part of the ids of traces and events.
     seed: AtomicU64,
     next: AtomicU64,
@@ -108,10 +136,11 @@ pub(crate) struct Tracer {
 }
 
 impl Tracer {
-    pub(crate) fn new(metrics: &Metrics) -> Arc<Self> {
+    pub(crate) fn new(is_guarded: Arc<AtomicBool>, metrics: &Metrics) -> Arc<Self> {
         Arc::new(Self {
             may_begin: Arc::default(),
             may_resume: AtomicBool::new(false),
+            is_guarded,
             seed: AtomicU64::new(0),
             next: AtomicU64::new(0),
             state: Mutex::default(),
@@ -196,7 +225,7 @@ impl Tracer {
                 last: None,
             };
             state.recording = None;
-            state.follow(here.trace, Some(subject));
+            state.follow(here.trace, Some(subject), None);
         }
     }
 
@@ -207,6 +236,7 @@ impl Tracer {
         if let Some(Followed {
             until,
             subject: Some(subject),
+            ..
         }) = state.followed.get_mut(&here.trace)
             && subject.last.is_none()
             && subject.title == title
@@ -223,7 +253,7 @@ impl Tracer {
 
     /// Follows the trace of another node, from this position on.
     pub(crate) fn join(&self, cause: Mark, own: SocketAddr) {
-        lock(&self.state).follow(cause.trace, None);
+        lock(&self.state).follow(cause.trace, None, None);
         self.seed_for(cause.trace, own);
     }
 
@@ -290,8 +320,8 @@ impl Tracer {
             state.events.pop_front();
             self.forgotten.increment();
         }
-        let is_foreign = (state.followed.get(&trace)).is_some_and(|it| it.subject.is_none());
-        let report = state.upstream.filter(|_| is_foreign);
+        let foreign = (state.followed.get(&trace)).filter(|followed| followed.subject.is_none());
+        let report = foreign.and_then(|followed| followed.source.or(state.upstream));
         let report = report.map(|node| (node, event.clone()));
         state.events.push_back(event);
         report
@@ -347,9 +377,13 @@ impl Sampler for Tracer {
     fn mark(&self, may_begin: bool, name: &str, from: Option<&Pid>, to: &Pid) -> Option<Mark> {
         if let Some(cause) = mark::current() {
             let mut state = lock(&self.state);
-            let is_from_upstream = from.is_some_and(|from| Some(from.address) == state.upstream);
-            if is_from_upstream && !state.followed.contains_key(&cause.trace) {
-                state.follow(cause.trace, None);
+            let sender = from.map(|from| from.address);
+            let is_from_upstream = sender.is_some() && sender == state.upstream;
+            let is_open = is_shared(cause.trace) && !self.is_guarded.load(Ordering::Relaxed);
+            let source = sender.filter(|sender| is_open && *sender != to.address);
+            if (is_from_upstream || source.is_some()) && !state.followed.contains_key(&cause.trace)
+            {
+                state.follow(cause.trace, None, source);
                 self.seed_for(cause.trace, to.address);
             }
             if state.is_live(cause.trace) {
@@ -360,10 +394,30 @@ impl Sampler for Tracer {
             return None;
         }
         let (from, to) = (from.map(|pid| pid.id.as_str()), to.id.as_str());
-        let begins = matches!(
-            lock(&self.state).beginning(),
-            Some(Beginning::Messages(pattern)) if pattern.matches(name, from, to)
-        );
-        begins.then(|| self.new_trace())
+        let mut state = lock(&self.state);
+        match state.beginning()? {
+            Beginning::Messages(pattern) if pattern.matches(name, from, to) => {
+                Some(self.new_trace())
+            }
+            Beginning::OneMessage {
+                name: wanted,
+                is_shared,
+            } if wanted == name => {
+                let mut mark = self.new_trace();
+                if *is_shared {
+                    mark.trace = SHARED_PREFIX << 96 | mark.trace << 32 >> 32;
+                }
+                let subject = Subject {
+                    title: wanted.clone(),
+                    recording: state.recordings,
+                    found: event_id(mark.event),
+                    last: None,
+                };
+                state.recording = None;
+                state.follow(mark.trace, Some(subject), None);
+                Some(mark)
+            }
+            _ => None,
+        }
     }
 }

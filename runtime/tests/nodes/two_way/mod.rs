@@ -224,8 +224,9 @@ async fn a_peer_that_claims_another_address_gets_none_of_its_messages() {
         let mut impostor = open(there.pid.address, first, key).await;
         assert_eq!(victim.next().await, Seen::Text("secret".to_owned()));
         impostor.shutdown().await.unwrap();
-        let mut received = String::new();
-        impostor.read_to_string(&mut received).await.unwrap();
+        let mut received = Vec::new();
+        impostor.read_to_end(&mut received).await.unwrap();
+        let received = String::from_utf8_lossy(&received);
         assert!(!received.contains("test.Text"), "{received}");
     }
 }

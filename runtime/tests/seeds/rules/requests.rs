@@ -6,7 +6,7 @@ use runtime::{AskError, ExitReason, Refusal};
 
 use super::{Facts, Rule, Verdict};
 use crate::history::{Incident, SentRequest};
-use crate::plan::{Kind, Question};
+use crate::plan::{Kind, Question, VICTIM};
 
 /// Time within which a server that holds no mailbox responds. It is far below that of a hold.
 const RESPONSE_TIME: Duration = Duration::from_secs(20);
@@ -18,6 +18,58 @@ pub(super) fn judge(facts: Facts<'_>, verdict: &mut Verdict) {
             judge_wait(facts, number, request, verdict);
         }
         judge_outcome(facts, number, request, verdict);
+        judge_order(facts, number, request, verdict);
+    }
+}
+
+/// Compares the place of a response with those of the responder's notes to the asker, and of its exit.
+fn judge_order(facts: Facts<'_>, number: usize, request: &SentRequest, verdict: &mut Verdict) {
+    let (Some((sent, server)), Some((handled, Ok(_)))) = (request.responded, &request.outcome)
+    else {
+        return;
+    };
+    let history = facts.history;
+    let rule = Rule::ResponseOrder;
+    let me = facts.machine(request.asker);
+    let span = sent.time..handled.time;
+    if facts.plan.is_one_way(me, request.target) && facts.is_disturbed(me, request.target, &span) {
+        return verdict.excuse(rule, "a one-way connection may have been replaced");
+    }
+    if me == VICTIM && facts.plan.machines.contains(&Kind::Impostor) {
+        return verdict.excuse(rule, "two nodes claim the asker's address");
+    }
+    for (other, note) in history.notes.iter().enumerate() {
+        if let Some((note_handled, receiver)) = note.handled.first()
+            && note.sender == server
+            && *receiver == request.asker
+        {
+            let wait = note.sent.time..note_handled.time;
+            if note.sent < sent
+                && wait.end - wait.start >= facts.plan.limits.connect_time
+                && facts.is_disturbed(me, request.target, &wait)
+            {
+                verdict.excuse(rule, "a note may have waited too long for a new connection");
+                continue;
+            }
+            let holds = (note.sent < sent) == (note_handled < handled);
+            verdict.judge(rule, "responses and notes", holds, || {
+                format!("response {number} and note {other} have changed places")
+            });
+        }
+    }
+    let life = &history.lives[server];
+    for (other, link) in history.links.iter().enumerate() {
+        // The exit must be this server's, and not that of a predecessor, which a fault may have delayed.
+        if let Some((exit, ExitReason::Stopped | ExitReason::Panicked(_))) = &link.exit
+            && link.linker == request.asker
+            && link.target == request.target
+            && link.made.time > life.start
+            && life.end.is_some_and(|end| end <= exit.time)
+        {
+            verdict.judge(rule, "responses and exits", handled < exit, || {
+                format!("the exit of link {other} has overtaken response {number}")
+            });
+        }
     }
 }
 
@@ -115,9 +167,12 @@ fn judge_outcome(facts: Facts<'_>, number: usize, request: &SentRequest, verdict
 fn is_deserved(question: Question, outcome: &Result<usize, AskError>) -> bool {
     use AskError::{Exited, Refused, UnreadableResponse};
     match question {
-        Question::Plain | Question::Large | Question::Later | Question::Hold | Question::Stop => {
-            outcome.is_ok()
-        }
+        Question::Plain
+        | Question::Large
+        | Question::BetweenNotes
+        | Question::Later
+        | Question::Hold
+        | Question::Stop => outcome.is_ok(),
         Question::Panic => matches!(outcome, Err(Exited(_, ExitReason::Panicked(_)))),
         Question::NoActor => matches!(outcome, Err(Exited(_, ExitReason::Unknown))),
         Question::Unknown | Question::UnknownMessage => {

@@ -98,7 +98,7 @@ fn write_header(name: &str, value: &str, out: &mut Vec<u8>) {
     }
 }
 
-fn write_sender(from: &Pid, out: &mut Vec<u8>) {
+pub(super) fn write_sender(from: &Pid, out: &mut Vec<u8>) {
     sender::write_id(&from.id, out);
     out.push(b'@');
     write_address(from.address, out);

@@ -70,10 +70,7 @@ impl Handshake {
 
     /// Reads the header from a request's head. Ignores unknown parameters, which a later release may add.
     pub(super) fn find(head: &[u8]) -> Option<Self> {
-        let value = head.split(|byte| *byte == b'\n').find_map(|line| {
-            let (name, value) = std::str::from_utf8(line).ok()?.split_once(':')?;
-            name.eq_ignore_ascii_case(HEADER).then_some(value)
-        })?;
+        let value = super::find_header(head, HEADER)?;
         let text = |name: &str| {
             let mut parameters = value.split(',').filter_map(|it| it.trim().split_once('='));
             parameters.find(|it| it.0 == name).map(|it| it.1)

@@ -109,6 +109,8 @@ pub struct MessageReader {
     is_first: bool,
     /// The handshake of the first message, until it is taken.
     handshake: Option<Box<Handshake>>,
+    /// The asker of the last message, until it is taken.
+    asker: Option<ActorId>,
 }
 
 #[derive(Debug)]
@@ -137,6 +139,7 @@ impl MessageReader {
             is_from_libprocess: false,
             is_first: true,
             handshake: None,
+            asker: None,
         }
     }
 
@@ -168,6 +171,8 @@ impl MessageReader {
                 body: BytesMut::new(),
             };
             self.is_from_libprocess = is_libprocess(&head);
+            let message = pending.message.as_ref().ok();
+            self.asker = message.and_then(|message| message.find_asker(bytes));
             if mem::take(&mut self.is_first) {
                 self.handshake = Handshake::find(bytes).map(Box::new);
             }
@@ -195,6 +200,11 @@ impl MessageReader {
     /// Returns the handshake that came with the connection's first message, once.
     pub fn take_handshake(&mut self) -> Option<Handshake> {
         self.handshake.take().map(|it| *it)
+    }
+
+    /// Returns the actor that the last message names as its asker, once.
+    pub fn take_asker(&mut self) -> Option<ActorId> {
+        self.asker.take()
     }
 
     /// Returns whether no message has arrived in part.
