@@ -73,6 +73,8 @@ mod machine;
 mod observe;
 mod remote;
 mod server;
+#[cfg(feature = "simulator")]
+pub mod simulation;
 #[cfg_attr(not(feature = "tls"), path = "tls/absent.rs")]
 pub mod tls;
 

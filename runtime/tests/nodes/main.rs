@@ -20,6 +20,7 @@ mod replies;
 mod requests;
 mod responses;
 mod simulated;
+mod simulation;
 mod slow;
 mod small;
 mod threads;

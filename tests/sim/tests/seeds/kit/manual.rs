@@ -16,7 +16,8 @@ const PAGES: [&str; 4] = [
     "docs/frameworks/workers.md",
     "docs/frameworks/actors.md",
 ];
-const QUOTED: [&str; 10] = [
+const QUOTED: [&str; 11] = [
+    "runtime/tests/nodes/simulation.rs",
     "examples/workers/src/main.rs",
     "tests/sim/tests/seeds/kit/manual/claimant.rs",
     "examples/bank/src/lib.rs",
