@@ -13,6 +13,8 @@ mod former_paths;
 pub mod framework;
 #[cfg(feature = "tls")]
 mod identity;
+#[cfg(feature = "tls")]
+mod node_label;
 pub mod payload;
 pub mod scheduler_driver;
 pub mod state;

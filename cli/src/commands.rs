@@ -114,7 +114,7 @@ enum Command {
     Why(why::Why),
     /// Shows the actors of a daemon, framework or task, with their work and messages.
     Actors(introspection::Actors),
-    /// Follows the launch of a task, and shows where the time went.
+    /// Follows the launch of a task or one of your messages, and shows where the time went.
     Trace(introspection::Trace),
     /// Kills tasks or cancels batches, and waits until they have ended.
     Kill(stop::Kill),

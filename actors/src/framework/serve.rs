@@ -57,9 +57,14 @@ impl Runner {
     ) -> Result<(), ServeError> {
         self.set_up_logging();
         #[cfg(feature = "tls")]
-        let config = self.separate_encryption(config)?;
+        let (config, certificate) = self.separate_encryption(config)?;
         let _client = self.client.clone().map(OwnedNode::new);
         let node = OwnedNode::new(Node::start(config).await?);
+        #[cfg(feature = "tls")]
+        if certificate.is_some() || !node.is_encrypted() {
+            let certificate = certificate.unwrap_or_default();
+            crate::node_label::NodeLabel::new(&node, &certificate).add_to(&mut self.framework_info);
+        }
         let outcome = match self.start().await {
             Ok(_upload) => self.serve_on(&node, create).await,
             Err(error) => Err(error.into()),
@@ -96,26 +101,28 @@ impl Runner {
         refusal.map_or(Ok(()), |refusal| Err(RunError::Refused(refusal)))
     }
 
-    /// Gives the driver a node of its own if the process has the encryption of a login, which can't serve.
+    /// Gives the driver a node of its own if the process has the encryption of a login, which can't serve. Also returns the
+    /// certificate, if it has made one.
     #[cfg(feature = "tls")]
     fn separate_encryption(
         &mut self,
         mut config: NodeConfig,
-    ) -> Result<NodeConfig, runtime::NodeError> {
+    ) -> Result<(NodeConfig, Option<String>), runtime::NodeError> {
         use runtime::tls::{Tls, TlsError};
 
         let has_certificate = std::env::var_os("LIBPROCESS_SSL_CERT_FILE").is_some();
         if client::settings::selected().is_none() || has_certificate {
-            return Ok(config);
+            return Ok((config, None));
         }
         self.client = Some(Node::offline(runtime::World::Real));
-        if config.tls.is_none() {
-            let own = crate::identity::Identity::generate();
-            let own = own.map_err(|error| TlsError::Unusable(error.to_string()))?;
-            let tls = Tls::pinned(&own.certificate, Some(&own.certificate_and_key))?;
-            config.tls = Some(tls.into());
+        if config.tls.is_some() {
+            return Ok((config, None));
         }
-        Ok(config)
+        let own = crate::identity::Identity::generate();
+        let own = own.map_err(|error| TlsError::Unusable(error.to_string()))?;
+        let tls = Tls::pinned(&own.certificate, Some(&own.certificate_and_key))?;
+        config.tls = Some(tls.into());
+        Ok((config, Some(own.certificate)))
     }
 }
 

@@ -79,8 +79,14 @@ impl MasterSession {
                     encrypts_on_request: false,
                 };
                 let body = content_type.encode(&call)?;
+                let handle = context.handle();
+                let tell = move |report| {
+                    handle.call_from("subscription", name_of(&report), move |actor, context| {
+                        on_event(actor, session, report, context);
+                    });
+                };
                 let session =
-                    Session::open_from(node, session, config, body, context, on_event, on_end);
+                    Session::subscribe(node, session, config, body, context, tell, on_end);
                 Ok(Self::Http(session, *content_type))
             }
             // Can't happen: only HTTP redirects, and the libprocess transport always has its actor.
@@ -124,6 +130,20 @@ pub fn endpoint(master: &Peer) -> Endpoint {
             Endpoint::new(pid.address.ip().to_string(), pid.address.port(), path)
         }
         Peer::Named { host, port, .. } => Endpoint::new(&**host, *port, path),
+    }
+}
+
+/// Returns the name by which introspection shows a report: the type of its events, unless they have several.
+fn name_of(report: &SessionEvent<Event>) -> &'static str {
+    match report {
+        SessionEvent::Opened => "subscribed",
+        SessionEvent::Answered(_) => "response",
+        SessionEvent::Events(events) => match events.split_first() {
+            Some((first, others)) if others.iter().all(|other| other.r#type == first.r#type) => {
+                first.r#type().as_str_name()
+            }
+            _ => "mixed events",
+        },
     }
 }
 

@@ -57,18 +57,19 @@ mod ends;
 mod error;
 mod keys;
 mod map;
-mod node_label;
 mod pool;
 mod reception;
 mod run;
 mod start;
 mod worker;
 
+#[doc(hidden)]
+pub use crate::node_label::NodeLabel;
 pub use description::Workers;
 pub use error::WorkersError;
 pub use map::{Function, MapError, Outcomes, Transferable, register};
 #[doc(hidden)]
-pub use node_label::NodeLabel;
+pub use reception::WORKER_ACTORS_PATH;
 pub use reception::{replace, resize};
 #[doc(hidden)]
 pub use worker::FRAMEWORK_VARIABLE;

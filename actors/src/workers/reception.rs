@@ -1,9 +1,12 @@
 //! The actor on a framework's node that admits and watches workers, and takes the coordinator's orders for the pool.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use runtime::{Actor, Context, Declaration, ExitReason, Pid, Request};
+use runtime::http::{self, Help, Responder, Response};
+use runtime::inspect::NodeView;
+use runtime::{Actor, Context, Declaration, ExitReason, Pid, Request, Serde};
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc::Sender;
 use tokio::sync::mpsc::error::TrySendError;
@@ -16,6 +19,12 @@ pub(super) const RECEPTION: &str = "__workers__";
 
 /// The name of the [`Presence`] on each worker's node.
 pub(super) const PRESENCE: &str = "__worker__";
+
+/// The endpoint of a framework's node that shows the actors of the worker with the query's `task`.
+pub const WORKER_ACTORS_PATH: &str = "/__workers__/actors";
+
+/// Maximum time for a worker's description of its actors.
+const INSPECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A worker's first request. Its response proves that each side accepts the other's key.
 #[derive(Serialize, Deserialize)]
@@ -30,7 +39,19 @@ pub(super) struct Joined {
     pub(super) timeout: Option<Duration>,
 }
 
-runtime::message!(Join = "mesos.workers.Join", Joined = "mesos.workers.Joined");
+/// Asks a worker for the actors of its node, which has no port.
+#[derive(Serialize, Deserialize)]
+struct Inspect;
+
+runtime::message!(
+    Join = "mesos.workers.Join",
+    Joined = "mesos.workers.Joined",
+    Inspect = "mesos.workers.Inspect"
+);
+
+impl Request for Inspect {
+    type Response = Serde<NodeView>;
+}
 
 impl Request for Join {
     type Response = Joined;
@@ -68,11 +89,17 @@ fn order<A: Actor>(context: &Context<'_, A>, input: PoolInput) {
 pub(super) struct Reception {
     pool: Sender<PoolInput>,
     timeout: Option<Duration>,
+    /// The tasks of the connected workers, by their nodes.
+    tasks: BTreeMap<SocketAddr, String>,
 }
 
 impl Reception {
     pub(super) fn new(pool: Sender<PoolInput>, timeout: Option<Duration>) -> Self {
-        Self { pool, timeout }
+        Self {
+            pool,
+            timeout,
+            tasks: BTreeMap::new(),
+        }
     }
 
     fn join(&mut self, from: &Pid, Join { task }: Join, context: &mut Context<'_, Self>) -> Joined {
@@ -82,10 +109,42 @@ impl Reception {
             "a worker has joined"
         );
         context.link(&Pid::new(PRESENCE, from.address));
+        self.tasks
+            .extend(task.clone().map(|task| (from.address, task)));
         self.tell_pool(PoolInput::Joined(task, from.address));
         Joined {
             timeout: self.timeout,
         }
+    }
+
+    fn show_worker(
+        &mut self,
+        request: http::Request,
+        responder: Responder,
+        context: &mut Context<'_, Self>,
+    ) {
+        let wanted = request.query("task");
+        let Some((node, _)) = self
+            .tasks
+            .iter()
+            .find(|(_, task)| Some(task.as_str()) == wanted)
+        else {
+            return responder.answer(Response::text(409, "That task is no connected worker.\n"));
+        };
+        context.ask(
+            &Pid::new(PRESENCE, *node),
+            Inspect,
+            INSPECT_TIMEOUT,
+            |_, view, _| {
+                responder.answer(match view {
+                    Ok(Serde(view)) => Response::json(&view),
+                    Err(error) => Response::text(
+                        504,
+                        format!("The worker doesn't show its actors: {error}\n"),
+                    ),
+                });
+            },
+        );
     }
 
     fn tell_pool(&self, input: PoolInput) {
@@ -104,6 +163,8 @@ impl Actor for Reception {
 
     fn declare(declaration: &mut Declaration<Self>) {
         declaration.on_request("Admits a worker.", Self::join);
+        let help = Help::new("The actors of a worker.", "`?task=ID` chooses it.");
+        declaration.endpoint("actors", help, Self::show_worker);
         declaration.on_local(
             "Replaces a worker, or changes their number.",
             |reception, _, Order(input), _| {
@@ -113,6 +174,7 @@ impl Actor for Reception {
     }
 
     fn exited_with(&mut self, worker: &Pid, reason: ExitReason, _: &mut Context<'_, Self>) {
+        self.tasks.remove(&worker.address);
         // A worker that has shut its node down may have other work left.
         if reason != ExitReason::Stopped {
             self.tell_pool(PoolInput::Lost(worker.address));
@@ -126,5 +188,9 @@ pub(super) struct Presence;
 impl Actor for Presence {
     const KIND: &'static str = "presence";
 
-    fn declare(_: &mut Declaration<Self>) {}
+    fn declare(declaration: &mut Declaration<Self>) {
+        declaration.on_request("Describes the node's actors.", |_, _, Inspect, context| {
+            Serde(NodeView::of(context.node()))
+        });
+    }
 }

@@ -18,10 +18,10 @@ use super::address::node_config;
 use super::description::{PROGRAM, Workers};
 use super::error::WorkersError;
 use super::keys::Keys;
-use super::node_label::NodeLabel;
 use super::run::Coordination;
 use crate::ending::OwnedNode;
 use crate::framework::{RunError, Runner, Stopper};
+use crate::node_label::NodeLabel;
 
 /// Maximum time for which a framework that has failed or was interrupted waits for its coordinator's present handler.
 const HANDLER_GRACE: Duration = Duration::from_secs(1);
@@ -110,9 +110,9 @@ impl Runner {
             () = self.interrupted() => return Err(RunError::Interrupted.into()),
             node = listen(&keys, &cluster, workers.count) => node?,
         };
-        let label = NodeLabel::guard(&node, keys.certificate());
-        let labels = self.framework_info.labels.get_or_insert_default();
-        labels.labels.push(label);
+        let label = NodeLabel::new(&node, keys.certificate());
+        label.guard(&node);
+        label.add_to(&mut self.framework_info);
         let program =
             env::current_exe().map_err(|error| WorkersError::Upload(error.to_string()))?;
         self.files.push((program, PROGRAM.into()));

@@ -25,7 +25,8 @@ impl Encoded {
         match rmp_serde::to_vec_named(value) {
             Ok(bytes) if bytes.len() <= MAX_VALUE_BYTES => Ok(Self(bytes)),
             Ok(bytes) => Err(format!(
-                "the {name} has {} bytes, and the limit is {} MB. Split the work further, or pass the names of files",
+                "the {name} has {} bytes, and the limit is {} MB. Split the work further, or pass the names of files. \
+                 A Vec<u8> takes up to twice its length, unless it is wrapped in serde_bytes::ByteBuf",
                 bytes.len(),
                 MAX_VALUE_BYTES >> 20
             )),

@@ -37,7 +37,7 @@ const NARROWING: Narrowing<'static> = Narrowing {
 
 #[derive(Debug, Args)]
 pub(crate) struct Actors {
-    /// A daemon's HOST:PORT, an agent's host name or ID, a framework with workers, or a task, whose executor is shown. By default the leading master.
+    /// A node's HOST:PORT, an agent's host name or ID, a framework in Rust, one of its workers, or another task, whose executor is shown. By default the leading master.
     #[arg(value_name = "NAME")]
     address: Option<String>,
     /// Show the executor of this framework's task: the framework's name, or the start or end of its ID.
@@ -72,6 +72,7 @@ impl Actors {
             let now: NodeView = subject.sample(cluster).await?;
             let place = match &subject {
                 Subject::Executor(task) => format!("the executor of {}", task_names::shown(task)),
+                Subject::Worker(.., task) => task_names::shown(task).to_string(),
                 Subject::Daemon(_) | Subject::Framework(..) => now.address.to_string(),
             };
             let samples = Samples {
@@ -193,6 +194,11 @@ impl<'a> Samples<'a> {
     fn flow_table(&self) -> String {
         let name = |party: &Party| match party.node {
             Some(node) => format!("{}@{node}", party.name),
+            None if !party.is_here
+                && self.now.actors.iter().any(|actor| actor.id == party.name) =>
+            {
+                format!("{} of other nodes", party.name)
+            }
             None => party.name.clone(),
         };
         let is_same = |a: &Party, b: &Party| a.name == b.name && a.is_here == b.is_here;
@@ -226,7 +232,7 @@ impl<'a> Samples<'a> {
                 names.join(", ")
             ));
         };
-        // An executor's node has no port, and its address tells nothing.
+        // The node of an executor or worker has no port, and its address tells nothing.
         let at = if self.now.address.port() == 0 {
             " in "
         } else {
@@ -293,7 +299,10 @@ fn describe(wait: &WaitView) -> String {
     };
     match wait.kind {
         WaitKind::Timer => format!("timer {name}{times} in {time}"),
-        WaitKind::Work | WaitKind::Watch => format!("{name}{times} for {time}"),
+        WaitKind::Work | WaitKind::Watch => match &wait.receiver {
+            Some(receiver) => format!("{receiver} to answer {name}{times} for {time}"),
+            None => format!("{name}{times} for {time}"),
+        },
     }
 }
 

@@ -1,12 +1,14 @@
-//! The node and the workers of a framework that uses [`actors::workers`].
+//! The node and the workers of a framework that uses the kit for Rust.
 
 use std::collections::BTreeMap;
 use std::error::Error;
 
-use actors::workers::NodeLabel;
+use actors::workers::{NodeLabel, WORKER_ACTORS_PATH};
 use client::cluster::Cluster;
-use messages::v1::FrameworkId;
+use http::Method;
+use messages::v1::{FrameworkId, Task};
 use model::task_state::TaskStateExt as _;
+use runtime_core::percent;
 
 use super::actors::{MAX_ROWS, section};
 use super::node_client::NodeClient;
@@ -18,7 +20,15 @@ pub(super) async fn find(
     name: &str,
     cluster: &Cluster,
 ) -> Result<Option<(NodeClient, FrameworkId)>, Box<dyn Error>> {
-    let frameworks = cluster.frameworks().await?;
+    let mut frameworks = cluster.frameworks().await?;
+    // A program that was killed stays registered for its failover timeout, beside its next run.
+    let all = &mut frameworks.frameworks;
+    if all
+        .iter()
+        .any(|framework| framework.connected && framework.framework_info.name == name)
+    {
+        all.retain(|framework| framework.connected);
+    }
     let info = match find::framework(&frameworks, name) {
         Err(FindError::None { .. }) => return Ok(None),
         found => &found?.framework_info,
@@ -31,12 +41,24 @@ pub(super) async fn find(
         return Err(format!("The framework '{name}' has ended").into());
     }
     let label = NodeLabel::of(info).ok_or_else(|| {
-        format!("The framework '{name}' has no workers of the kit for Rust. If it has a node with a port, give its HOST:PORT")
+        format!("The framework '{name}' doesn't name its node. If it has one with a port, give its HOST:PORT")
     })?;
     Ok(Some((
         NodeClient::framework(&label)?,
         info.id.clone().unwrap_or_default(),
     )))
+}
+
+/// Returns a client of a task's framework, and the path at which that shows the task's own actors. Returns `None` if the
+/// task is no worker, or its framework can't be reached.
+pub(super) async fn worker(task: &Task, cluster: &Cluster) -> Option<(NodeClient, String)> {
+    let (node, _) = find(&task.framework_id.value, cluster).await.ok()??;
+    let path = format!(
+        "{WORKER_ACTORS_PATH}?task={}",
+        percent::encode(&task.task_id.value)
+    );
+    node.request(Method::GET, &path).await.ok()?;
+    Some((node, path))
 }
 
 /// Formats the framework's tasks that have not ended.

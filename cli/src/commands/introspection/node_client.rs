@@ -24,8 +24,8 @@ pub(super) struct NodeClient {
     /// The daemon's `host:port`.
     pub(super) address: String,
     client: Client,
-    /// Whether the node is a framework's, to which no gateway leads.
-    is_framework: bool,
+    /// Whether the node is an author's own, to which no gateway leads.
+    is_direct: bool,
 }
 
 impl NodeClient {
@@ -36,19 +36,40 @@ impl NodeClient {
         Self {
             address: address.to_owned(),
             client: cluster.client().with_timeout(RESPONSE_TIMEOUT),
-            is_framework: false,
+            is_direct: false,
         }
     }
 
     /// Creates a client of a framework's node. It gets the label's token, and none of the user's credentials.
     pub(super) fn framework(label: &NodeLabel) -> Result<Self, Box<dyn Error>> {
-        let node = Node::offline_with(Tls::pinned(&label.certificate, None)?);
+        let node = match label.certificate.as_str() {
+            "" => Node::offline_unencrypted(),
+            certificate => Node::offline_with(Tls::pinned(certificate, None)?),
+        };
         let client = Client::new(node, Some(Authorization::bearer(&label.token)?));
-        Ok(Self {
-            address: label.address.to_string(),
+        Ok(Self::direct(label.address.to_string(), client))
+    }
+
+    /// Finds the node at `host:port`: a daemon of the cluster, or else one that needs neither encryption nor a login.
+    pub(super) async fn find(address: &str, cluster: &Cluster) -> Result<Self, Box<dyn Error>> {
+        let daemon = Self::at(address, cluster);
+        let Err(no_daemon) = daemon.request(Method::GET, "data").await else {
+            return Ok(daemon);
+        };
+        let own = Self::direct(
+            daemon.address,
+            Client::new(Node::offline_unencrypted(), None),
+        );
+        own.request(Method::GET, "data").await.or(Err(no_daemon))?;
+        Ok(own)
+    }
+
+    fn direct(address: String, client: Client) -> Self {
+        Self {
+            address,
             client: client.with_timeout(RESPONSE_TIMEOUT),
-            is_framework: true,
-        })
+            is_direct: true,
+        }
     }
 
     /// Creates a client of the leading master.
@@ -84,14 +105,19 @@ impl NodeClient {
         Ok(serde_json::from_slice(&body).map_err(unreadable)?)
     }
 
-    /// Makes a request below `/__actors__/`, and returns the body of the response.
+    /// Makes a request, and returns the body of the response. A relative path is below `/__actors__/`.
     pub(super) async fn request(
         &self,
         method: Method,
         path: &str,
     ) -> Result<Bytes, Box<dyn Error>> {
-        let endpoint = Endpoint::at(&self.address, format!("/__actors__/{path}"))?;
-        let response = if self.is_framework {
+        let base = if path.starts_with('/') {
+            ""
+        } else {
+            "/__actors__/"
+        };
+        let endpoint = Endpoint::at(&self.address, format!("{base}{path}"))?;
+        let response = if self.is_direct {
             let endpoint = endpoint.direct();
             let response = self.client.request(method, &endpoint, Bytes::new()).await;
             response.map_err(|error| format!("{error}\n{FRAMEWORK_ADVICE}"))?

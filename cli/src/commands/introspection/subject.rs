@@ -1,10 +1,9 @@
-//! The node that `mesos actors` shows: a daemon, a framework or the executor of a task.
+//! The node that `mesos actors` shows: a daemon, a framework, one of its workers, or the executor of a task.
 
 use std::error::Error;
 use std::net::SocketAddr;
 
 use client::cluster::{Cluster, ClusterError};
-use http::Method;
 use messages::v1::{FrameworkId, Task};
 use serde::de::DeserializeOwned;
 
@@ -17,17 +16,18 @@ use crate::scheduler::by_name::one_task;
 pub(super) enum Subject {
     Daemon(NodeClient),
     Framework(NodeClient, FrameworkId),
+    /// A worker, which its framework's node shows at this path.
+    Worker(NodeClient, String, Box<Task>),
     Executor(Box<Task>),
 }
 
 impl Subject {
-    /// Finds what a name stands for: an address, an agent, a framework with workers or a task, in this order.
+    /// Finds what a name stands for: an address, an agent, a framework or a task, in this order.
     pub(super) async fn find(name: &str, cluster: &Cluster) -> Result<Self, Box<dyn Error>> {
         let task = TaskArguments::named(name.to_owned());
         if name.contains(':') {
-            let daemon = NodeClient::at(name, cluster);
-            return match daemon.request(Method::GET, "data").await {
-                Ok(_) => Ok(Self::Daemon(daemon)),
+            return match NodeClient::find(name, cluster).await {
+                Ok(daemon) => Ok(Self::Daemon(daemon)),
                 Err(no_daemon) if name.parse::<SocketAddr>().is_ok() => Err(no_daemon),
                 // The names of batches' commands and the IDs of jobs' tasks have colons, too.
                 Err(no_daemon) => {
@@ -44,7 +44,10 @@ impl Subject {
             other => other.err(),
         };
         match one_task(cluster, &task).await {
-            Ok(task) => Self::executor(task),
+            Ok(task) => match framework::worker(&task, cluster).await {
+                Some((node, path)) => Ok(Self::Worker(node, path, Box::new(task))),
+                None => Self::executor(task),
+            },
             Err(no_task) => {
                 Err(no_framework
                     .unwrap_or_else(|| format!("{no_agent}\nAs a task: {no_task}").into()))
@@ -68,6 +71,7 @@ impl Subject {
     ) -> Result<T, Box<dyn Error>> {
         let task = match self {
             Self::Daemon(node) | Self::Framework(node, _) => return node.get("data").await,
+            Self::Worker(node, path, _) => return node.get(path).await,
             Self::Executor(task) => task,
         };
         let query = task_query(&task.framework_id.value, &task.task_id.value);

@@ -1,4 +1,4 @@
-//! `mesos trace`: follows one launch, and shows where its time went.
+//! `mesos trace`: follows one launch or message, and shows where its time went.
 
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -14,6 +14,7 @@ use http::Method;
 use runtime::inspect::{NodeView, TraceList, Waterfall};
 use runtime::units::DurationText;
 use runtime::{Node, World};
+use runtime_core::libprocess::CALLER;
 use runtime_core::percent;
 use scheduler_core::spec::units::parse_duration;
 use serde::Deserialize;
@@ -22,6 +23,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Instant, sleep};
 
 use super::node_client::NodeClient;
+use super::subject::Subject;
 use super::{actors, waterfall};
 use crate::find::all_tasks;
 use crate::output::print_text;
@@ -35,6 +37,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const MAX_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 /// Time for the last events to reach the master after the command has ended.
 const REPORT_TIME: Duration = Duration::from_secs(2);
+/// Time without a further event after which the trace of a message counts as complete.
+const QUIET_TIME: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Args)]
 #[command(after_help = "Without a command, it traces the next launch of any framework.")]
@@ -57,6 +61,12 @@ pub(crate) struct Trace {
     /// Wait for the launch of this service, job or instance, or of a task whose ID contains this text.
     #[arg(long, value_name = "TEXT", conflicts_with = "command")]
     task: Option<String>,
+    /// Instead of a launch, follow the next message or request with this name, such as bank.Deposit, across your own nodes.
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["command", "task"], requires = "node")]
+    message: Option<String>,
+    /// The node that sends or receives that message: its HOST:PORT, or a framework in Rust.
+    #[arg(long, value_name = "NAME", requires = "message")]
+    node: Option<String>,
     /// Time after which to stop waiting, and to show what has happened so far.
     #[arg(long, default_value = "10mins", value_parser = parse_timeout)]
     timeout: Duration,
@@ -78,7 +88,7 @@ fn parse_timeout(text: &str) -> Result<Duration, String> {
         .ok_or_else(|| "a master traces for an hour at most".to_owned())
 }
 
-/// The master's search for a launch.
+/// A node's search for a launch or message.
 #[derive(Deserialize)]
 struct Search {
     recording: u64,
@@ -90,6 +100,9 @@ struct Search {
 impl Trace {
     /// Traces a launch. `address` is the master as the user has given it.
     pub(crate) async fn run(self, cluster: &Cluster, address: &str) -> Result<(), Box<dyn Error>> {
+        if let (Some(message), Some(node)) = (&self.message, &self.node) {
+            return self.trace_message(message, node, cluster).await;
+        }
         let master = NodeClient::leader(cluster).await?;
         let has_command = !self.shell_command.is_empty() || !self.program.is_empty();
         let name = has_command.then(|| {
@@ -145,6 +158,50 @@ impl Trace {
             (true, false) => Err("The command has failed".into()),
             (true, true) => Ok(()),
         }
+    }
+
+    async fn trace_message(
+        &self,
+        message: &str,
+        node: &str,
+        cluster: &Cluster,
+    ) -> Result<(), Box<dyn Error>> {
+        let (Subject::Daemon(node) | Subject::Framework(node, _)) =
+            Subject::find(node, cluster).await?
+        else {
+            return Err(
+                format!("'{node}' is a task. Name its framework, or a node's HOST:PORT").into(),
+            );
+        };
+        let path = format!(
+            "traces?message={}&duration={}",
+            percent::encode(message),
+            DurationText(self.timeout)
+        );
+        let mut interrupt = signal(SignalKind::interrupt())?;
+        let mut search: Search = node.json(Method::POST, &path).await?;
+        let _ = writeln!(
+            io::stderr(),
+            "Waiting for the next {message} at {}",
+            node.address
+        );
+        let followed = tokio::select! {
+            result = search.follow_until_quiet(&node) => result,
+            () = sleep(self.timeout) => Ok(()),
+            _ = interrupt.recv() => Ok(()),
+        };
+        let saved = self.save(&node, search.waterfall.as_ref()).await;
+        search.stop(&node).await;
+        followed?;
+        let mut waterfall = search.waterfall.ok_or_else(|| {
+            format!("No {message} has passed. Give its whole name, as `mesos actors` lists it among the events")
+        })?;
+        // An author's nodes often have actors of the same name.
+        for row in waterfall.rows.iter_mut().filter(|row| row.node.port() != 0) {
+            row.actor = format!("{}@{}", row.actor, row.node);
+        }
+        print_text(&(waterfall::format(&waterfall, true) + &dead_end(&waterfall)))?;
+        saved
     }
 
     /// Starts `mesos run`, which names its task after `name`.
@@ -229,15 +286,12 @@ impl Search {
     ) -> Result<(), Box<dyn Error>> {
         let mut ended = None;
         loop {
-            let list: TraceList = master.get("traces").await?;
-            let own = Some(self.recording);
-            if let Some(found) = list.traces.iter().find(|it| it.recording == own) {
-                let waterfall = master.get(&format!("traces/{}", found.trace)).await?;
-                if self.waterfall.insert(waterfall).is_complete {
-                    return Ok(());
-                }
-            } else if list.recording != self.recording {
-                return Err("Somebody has started another trace, which has ended this one".into());
+            if self
+                .update(master)
+                .await?
+                .is_some_and(|waterfall| waterfall.is_complete)
+            {
+                return Ok(());
             }
             if let Some(command) = &mut command
                 && command.try_wait()?.is_some()
@@ -247,6 +301,41 @@ impl Search {
             }
             sleep(POLL_INTERVAL).await;
         }
+    }
+
+    /// Reads the trace until it has stopped growing. Nobody marks the end of what a message causes.
+    async fn follow_until_quiet(&mut self, node: &NodeClient) -> Result<(), Box<dyn Error>> {
+        let mut rows = 0;
+        let mut grown = Instant::now();
+        loop {
+            match self.update(node).await? {
+                Some(waterfall) if waterfall.rows.len() > rows => {
+                    rows = waterfall.rows.len();
+                    grown = Instant::now();
+                }
+                Some(waterfall) if grown.elapsed() >= QUIET_TIME => {
+                    waterfall.is_complete = true;
+                    return Ok(());
+                }
+                _ => {}
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Reads the trace as far as it has got. Returns `None` if it has not begun.
+    async fn update(
+        &mut self,
+        node: &NodeClient,
+    ) -> Result<Option<&mut Waterfall>, Box<dyn Error>> {
+        let list: TraceList = node.get("traces").await?;
+        let own = Some(self.recording);
+        if let Some(found) = list.traces.iter().find(|trace| trace.recording == own) {
+            self.waterfall = Some(node.get(&format!("traces/{}", found.trace)).await?);
+        } else if list.recording != self.recording {
+            return Err("Somebody has started another trace, which has ended this one".into());
+        }
+        Ok(self.waterfall.as_mut())
     }
 
     /// Ends the search if it still runs. If that fails, it ends by itself.
@@ -283,22 +372,23 @@ async fn wait(command: &mut Child) -> io::Result<bool> {
     }
 }
 
+/// Names a trace's last message if nothing has come of it. A caller that is no actor records nothing.
+fn dead_end(waterfall: &Waterfall) -> String {
+    let causes: BTreeSet<_> = waterfall.rows.iter().filter_map(|row| row.parent).collect();
+    let mut rows = waterfall.rows.iter().enumerate();
+    match rows.rfind(|(_, row)| row.name.contains('→')) {
+        Some((index, row)) if !causes.contains(&index) && !row.name.ends_with(CALLER) => {
+            format!("\nNothing has come of the last message: {}\n", row.name)
+        }
+        _ => String::new(),
+    }
+}
+
 /// Names the message at which an unfinished trace ends, and the actors and peers of its nodes that are
 /// in trouble.
 async fn hints(waterfall: &Waterfall, cluster: &Cluster) -> String {
     let nodes: BTreeSet<_> = waterfall.rows.iter().map(|row| row.node).collect();
-    let causes: BTreeSet<_> = waterfall.rows.iter().filter_map(|row| row.parent).collect();
-    let mut sent = waterfall
-        .rows
-        .iter()
-        .enumerate()
-        .filter(|(_, row)| row.name.contains('→'));
-    let mut text = match sent.next_back() {
-        Some((index, row)) if !causes.contains(&index) => {
-            format!("\nNothing has come of the last message: {}\n", row.name)
-        }
-        _ => String::new(),
-    };
+    let mut text = dead_end(waterfall);
     for node in nodes {
         let view = NodeClient::at(&node.to_string(), cluster)
             .get::<NodeView>("data")

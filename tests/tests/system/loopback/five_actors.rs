@@ -120,6 +120,8 @@ fn all_five_are_actors_with_named_messages() {
     ];
     assert_in_order(&waterfall(trace), expected);
     assert!(handled(address, "HTTP clients", "primes").contains("jobs"));
+    let events = mesos(master, 0, &["actors", "primes", "--actor=primes"]);
+    assert!(events.contains("call OFFERS"), "{events}");
     let ended = mesos(master, 1, &["actors", "web", "--framework=test"]);
     assert!(ended.contains("has ended"), "{ended}");
 }

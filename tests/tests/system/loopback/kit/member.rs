@@ -13,7 +13,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use serde_json::json;
 use tests::encryption::{Certificates, curl, start_agent, start_master};
-use tests::process::Process;
+use tests::process::{Process, program};
 
 use super::Prober;
 
@@ -121,6 +121,10 @@ fn a_member_runs_and_serves_a_framework() {
         curl(&["--insecure", &url], &authority)
     };
     assert_eq!(get("role").unwrap(), "teams/shop");
+    let mut actors = Command::new(program("mesos"));
+    actors.args(["actors", "own", "--master", &cluster.address.to_string()]);
+    Process::start(actors.env("MESOS_LOGIN", format!("mesos1-login-{login}")))
+        .wait_for_line("quitter");
     // The actor stops without a response.
     let _ = get("quit");
     assert!(member.wait().success());

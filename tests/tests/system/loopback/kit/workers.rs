@@ -84,6 +84,14 @@ fn the_example_claims_room_gives_way_to_a_service_and_is_shown() {
         assert!(actors.contains(expected), "{actors}");
     }
     assert!(!actors.contains(preempted.unwrap()), "{actors}");
+    let worker = actors
+        .split_whitespace()
+        .rfind(|word| word.starts_with("worker-"));
+    let worker = local.mesos(&["actors", worker.unwrap()]);
+    assert!(
+        worker.contains("mapper") && worker.contains("__worker__"),
+        "{worker}"
+    );
 
     assert!(!framework.terminate().success());
     framework.wait_for_line("the framework was interrupted");

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use tests::guide::Guide;
 
-use super::workers::run_a_framework_with_workers;
+use super::workers::{run_a_framework_with_workers, watch_own_actors};
 use super::{Office, deploy, deploy_site};
 use crate::machines::assert_refused;
 
@@ -14,6 +14,7 @@ fn each_gets_what_was_granted_and_nothing_else() {
     let office = Office::open();
     ask_all_routes(&office);
     run_a_framework_with_workers(&office);
+    watch_own_actors(&office);
     make_a_team_of_a_database(&office);
     follow_the_remedies(&office);
     publish_a_web_site(&office);

@@ -1,4 +1,4 @@
-//! A member's framework with workers: on her laptop, and as a job.
+//! A member's own actors and her framework with workers: on her laptop, and as a job.
 
 use std::process::Command;
 
@@ -17,15 +17,7 @@ const VARIABLES: &str = r#"variable() { grep -z "^MESOS_WORKER_$1=" /proc/$WORKE
 
 pub(super) fn run_a_framework_with_workers(office: &Office) {
     let (server, laptop) = (office.server(), office.laptop());
-    let mut strip = Command::new("strip");
-    strip.arg(program("example-workers")).arg("-o");
-    assert!(
-        strip
-            .arg(laptop.path("/root/example-workers"))
-            .status()
-            .unwrap()
-            .success()
-    );
+    install(office, "example-workers");
     let counts = laptop.run("mkfifo endless; echo To be or not to be | ./example-workers");
     assert!(counts.contains("2 to"), "{counts}");
 
@@ -48,6 +40,7 @@ pub(super) fn run_a_framework_with_workers(office: &Office) {
     for expected in ["coordinator", "mesos.map.Ready", "mapper", "worker-3"] {
         assert!(actors.contains(expected), "{actors}");
     }
+    assert!(laptop.run("mesos actors worker-3").contains("__worker__"));
     assert_refused(
         laptop,
         &format!("{rival} mesos actors word-count"),
@@ -70,6 +63,37 @@ pub(super) fn run_a_framework_with_workers(office: &Office) {
     server.run(
         "mesos logins remove word-count; mesos logins remove rival; mesos teams delete rivals",
     );
+}
+
+/// A member's login is for the cluster, and her own node knows neither it nor encryption.
+pub(super) fn watch_own_actors(office: &Office) {
+    install(office, "bank");
+    install(office, "customer");
+    let laptop = office.laptop();
+    let bank = laptop.spawn_as("root", "exec ./bank 7100");
+    bank.wait_for_line("bank@");
+    assert!(
+        laptop
+            .run("mesos actors http://localhost:7100")
+            .contains("bank-supervisor")
+    );
+    let mut trace = laptop.spawn_as(
+        "root",
+        "exec mesos trace --message=bank.Deposit --node=localhost:7100",
+    );
+    trace.wait_for_line("Waiting for the next bank.Deposit");
+    laptop.run("./customer bank@localhost:7100 5");
+    assert!(trace.wait().success());
+    trace.wait_for_line("Balance →");
+    laptop.run("pkill -x bank");
+}
+
+/// Copies a program to the laptop.
+fn install(office: &Office, name: &str) {
+    let mut strip = Command::new("strip");
+    strip.arg(program(name)).arg("-o");
+    let copy = office.laptop().path(&format!("/root/{name}"));
+    assert!(strip.arg(copy).status().unwrap().success());
 }
 
 /// Starts the framework on the laptop, and waits for its workers.
