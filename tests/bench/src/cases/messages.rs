@@ -11,17 +11,34 @@ use crate::report::{Figures, add_peer, processor_time};
 const TIME: Duration = Duration::from_secs(3);
 const ERLANG: &str = include_str!("../../echo.erl");
 
+/// The round trips of a case.
+#[derive(Clone, Copy)]
+struct Load {
+    /// `send` for plain messages, or `ask` for requests.
+    way: &'static str,
+    on_their_way: usize,
+}
+
 pub fn run_latency(side: Side<'_>) -> Result<Figures> {
-    run(side, 1)
+    run(side, "send", 1)
 }
 
 pub fn run_rate(side: Side<'_>) -> Result<Figures> {
-    run(side, 1000)
+    run(side, "send", 1000)
 }
 
-fn run(side: Side<'_>, on_their_way: usize) -> Result<Figures> {
-    let peer = erlang(side, on_their_way)?;
-    let mut figures = round_trips(side, on_their_way)?;
+pub fn run_request_latency(side: Side<'_>) -> Result<Figures> {
+    run(side, "ask", 1)
+}
+
+pub fn run_request_rate(side: Side<'_>) -> Result<Figures> {
+    run(side, "ask", 1000)
+}
+
+fn run(side: Side<'_>, way: &'static str, on_their_way: usize) -> Result<Figures> {
+    let load = Load { way, on_their_way };
+    let peer = erlang(side, load)?;
+    let mut figures = round_trips(side, load)?;
     add_peer(&mut figures, "Erlang", peer);
     Ok(figures)
 }
@@ -36,14 +53,15 @@ fn describe(count: usize, used: f64) -> Figures {
 }
 
 /// Measures two processes of `bench-echo`.
-fn round_trips(side: Side<'_>, on_their_way: usize) -> Result<Figures> {
+fn round_trips(side: Side<'_>, load: Load) -> Result<Figures> {
     let program = std::env::current_exe()?.with_file_name("bench-echo");
     let address = free_address()?;
     let command = Command::new(&program);
     let other = Daemon::start("bench-echo", command, side.folder, address.port())?;
     wait_for_listener(address)?;
     let output = Command::new(program)
-        .args([address.to_string(), on_their_way.to_string()])
+        .arg(load.way)
+        .args([address.to_string(), load.on_their_way.to_string()])
         .arg(TIME.as_millis().to_string())
         .output()?;
     let Ok(count) = String::from_utf8_lossy(&output.stdout).trim().parse() else {
@@ -54,7 +72,7 @@ fn round_trips(side: Side<'_>, on_their_way: usize) -> Result<Figures> {
 }
 
 /// Measures Erlang. Returns no figures if it is not installed.
-fn erlang(side: Side<'_>, on_their_way: usize) -> Result<Figures> {
+fn erlang(side: Side<'_>, load: Load) -> Result<Figures> {
     std::fs::write(side.folder.join("echo.erl"), ERLANG)?;
     let mut compile = Command::new("erlc");
     if compile
@@ -67,9 +85,9 @@ fn erlang(side: Side<'_>, on_their_way: usize) -> Result<Figures> {
         return Ok(Figures::new());
     }
     let output = Command::new("erl")
-        .args(["-noshell", "-run", "echo", "main"])
+        .args(["-noshell", "-run", "echo", "main", load.way])
         .arg(free_address()?.port().to_string())
-        .args([on_their_way.to_string(), TIME.as_millis().to_string()])
+        .args([load.on_their_way.to_string(), TIME.as_millis().to_string()])
         .current_dir(side.folder)
         .output()?;
     let text = String::from_utf8_lossy(&output.stdout);

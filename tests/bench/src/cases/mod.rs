@@ -53,6 +53,18 @@ pub const CASES: &[Case] = &[
         run: messages::run_rate,
     },
     Case {
+        name: "request.latency",
+        about: "requests and their responses, one at a time, beside Erlang's gen_server:call",
+        has_reference: false,
+        run: messages::run_request_latency,
+    },
+    Case {
+        name: "request.rate",
+        about: "the same with 1,000 on their way",
+        has_reference: false,
+        run: messages::run_request_rate,
+    },
+    Case {
         name: "task.rate",
         about: "tasks run to their ends on 200 simulated agents, per second",
         has_reference: true,
