@@ -155,7 +155,15 @@ impl Scheduler {
             Request::EndEvacuation(agent) => agents.end_drain(&agent, DrainCause::Request),
             Request::Adopt(name, adoption) => {
                 adoption::check_described(&self.descriptions, agents, &adoption)?;
-                adoption::adopt(store, agents, &self.ports, &name, adoption, turn)?
+                adoption::adopt(
+                    store,
+                    agents,
+                    &self.ports,
+                    &name,
+                    adoption,
+                    adoption::Initiator::User,
+                    turn,
+                )?
             }
             Request::Abandon(name) => {
                 let role = self.settings.role_of(store, &name);

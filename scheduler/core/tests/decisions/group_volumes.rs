@@ -533,6 +533,35 @@ fn a_volume_on_which_no_task_has_started_binds_nobody_to_its_agent() {
 }
 
 #[test]
+fn the_tasks_of_a_returning_agent_are_adopted_in_place_of_those_on_a_new_copy() {
+    let cluster = &mut Cluster::new(2);
+    cluster.deploy(consumer("web", 0, &["html"]));
+    let export = cluster.records.clone();
+    cluster.deploy(Change::Scale(name("shop/web"), 2));
+    let original = copy(cluster, "html");
+    let tasks: Vec<_> = cluster.running.keys().cloned().collect();
+    cluster.cut_off(&original.agent.host);
+    restore(cluster, export);
+    cluster.start(Change::Scale(name("shop/web"), 2));
+    cluster.pass(30);
+    cluster.request(Request::Abandon(name("shop/web"))).unwrap();
+    cluster.pass(30);
+    assert_ne!(id_of(cluster, "html"), original.id);
+    cluster.heal();
+    cluster.pass(700);
+    assert_ne!(
+        id_of(cluster, "html"),
+        original.id,
+        "only a user chooses between the copies"
+    );
+
+    adopt_tasks(cluster, "shop/web").unwrap();
+    cluster.pass(100);
+    assert_eq!(id_of(cluster, "html"), original.id);
+    assert!(cluster.running.keys().eq(&tasks));
+}
+
+#[test]
 fn a_restored_state_creates_no_second_volume_beside_an_unknown_one() {
     for runs in [true, false] {
         let cluster = &mut Cluster::new(2);

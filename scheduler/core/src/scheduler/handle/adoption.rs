@@ -37,6 +37,14 @@ pub(crate) fn check_described(
     Ok(())
 }
 
+/// The party that wants an adoption.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Initiator {
+    User,
+    /// It never chooses between two copies that are both in use.
+    Scheduler,
+}
+
 /// Gives a service all of these tasks or volumes, or none.
 pub(crate) fn adopt(
     store: &mut Store,
@@ -44,9 +52,11 @@ pub(crate) fn adopt(
     ports: &Ports,
     name: &Name,
     adoption: Adoption,
+    initiator: Initiator,
     turn: &mut Turn<'_, '_>,
 ) -> Result<(), Refusal> {
     let adopter = Adopter {
+        initiator,
         agents,
         restored: &store.restored.clone().unwrap_or_default(),
         workload: store.existing(name)?,
@@ -171,6 +181,7 @@ pub(super) fn make_room(workload: &mut Workload, adopted: &BTreeSet<InstanceId>)
 
 /// Checks an adoption, and builds its instances. An error is the reason for a user.
 struct Adopter<'a> {
+    initiator: Initiator,
     agents: &'a Agents,
     restored: &'a Restored,
     workload: &'a Workload,
@@ -253,11 +264,17 @@ impl Adopter<'_> {
         let name = shell_word(workload.name.as_str());
         // An adopted task may well be the replacement of an unreachable one.
         let has_place = |it: &Instance| it.phase != Phase::Unreachable || it.keeps_volumes();
+        let displaced = self.displaced_copies(adopted);
+        let running = workload
+            .tasks()
+            .filter(|task| task.goal == Goal::Run && has_place(task));
+        let (staying, stopped): (Vec<_>, Vec<_>) =
+            running.partition(|task| task.group_volumes.is_disjoint(&displaced));
+        if self.initiator == Initiator::Scheduler && !stopped.is_empty() {
+            return Err("it has tasks on another copy of their volume".to_owned());
+        }
         let count = |revision: &Revision| {
-            let all = workload
-                .tasks()
-                .filter(|it| it.goal == Goal::Run && has_place(it));
-            let own = all.chain(adopted);
+            let own = staying.iter().copied().chain(adopted);
             own.filter(|it| it.config == revision.config).count()
         };
         let (current, target) = (&*workload.current, workload.target());
@@ -286,6 +303,17 @@ impl Adopter<'_> {
             )),
             _ => Ok(()),
         }
+    }
+
+    /// Returns the group's current copies whose place those of the adopted instances take.
+    fn displaced_copies(&self, adopted: &[Instance]) -> BTreeSet<VolumeId> {
+        let displaced = |id: &VolumeId| {
+            let (_, volume) = self.of_group(id)?;
+            let current = self.store.volumes.get(&volume)?.current()?;
+            (current.id != *id).then(|| current.id.clone())
+        };
+        let copies = adopted.iter().flat_map(|instance| &instance.group_volumes);
+        copies.filter_map(displaced).collect()
     }
 
     /// Returns the version that a task runs. A task of an earlier release has no fingerprint, and gets the serving one.

@@ -97,6 +97,16 @@ impl UnknownTasks {
         };
         let tasks: Vec<_> = reachable.map(described).collect::<Option<_>>()?;
         tasks.first()?;
-        adoption::adopt(store, agents, ports, name, Adoption::Tasks(tasks), turn).ok()
+        let tasks = Adoption::Tasks(tasks);
+        adoption::adopt(
+            store,
+            agents,
+            ports,
+            name,
+            tasks,
+            adoption::Initiator::Scheduler,
+            turn,
+        )
+        .ok()
     }
 }

@@ -477,6 +477,16 @@ impl Truth {
         self.is_old_copy(id) || copies.any(|it| it.from == id && it.stage == CopyStage::Confirmed)
     }
 
+    /// Returns whether the operator has chosen another copy of the same volume since this one was first used.
+    pub fn is_passed_over(&self, id: &str) -> bool {
+        let own = &self.volumes[id];
+        let mut others = self
+            .volumes
+            .iter()
+            .filter(|(other, copy)| *other != id && copy.name == own.name);
+        others.any(|(_, copy)| copy.chosen > Some(own.first_sent))
+    }
+
     /// Returns whether a trigger has made a run. If its answer was lost, only the run's time tells.
     pub fn is_triggered(&self, workload: usize, run: Run) -> bool {
         let mut triggers = self.wishes[workload]

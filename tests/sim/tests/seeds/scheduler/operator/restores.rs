@@ -166,9 +166,12 @@ impl Operator {
                 }
                 continue;
             }
-            let describe = |it: &&Task| AdoptedTask::of(it);
+            let described: Vec<_> = own.into_iter().map(AdoptedTask::of).collect();
+            for copy in described.iter().flat_map(|task| task.volumes.values()) {
+                self.note(Fact::Chosen(copy.to_string()));
+            }
             let mut adopt = request("POST", format!("/v1/adopt/{name}"));
-            adopt.body = json!(Adoption::Tasks(own.iter().map(describe).collect()));
+            adopt.body = json!(Adoption::Tasks(described));
             let Reply::Answered(status, body) = self.send(adopt).await else {
                 continue;
             };

@@ -74,10 +74,9 @@ impl Doubt {
             StopReason::Drain | StopReason::Interrupted => truth.is_draining(victim.launch.agent),
             StopReason::Rebalance => self.rebalanced.contains(&workload),
             StopReason::VolumesMove | StopReason::RunMoves => truth.is_stopped_for_move(victim),
-            StopReason::Displaced | StopReason::Wiped => victim
-                .launch
-                .volumes()
-                .any(|id| truth.volumes[id].is_given_up || truth.is_superseded(id)),
+            StopReason::Displaced | StopReason::Wiped => victim.launch.volumes().any(|id| {
+                truth.volumes[id].is_given_up || truth.is_superseded(id) || truth.is_passed_over(id)
+            }),
             StopReason::Unhealthy(_) => is_failing,
             StopReason::LaunchTimeout(_) => {
                 victim.started.is_none_or(|start| start >= truth.horizon())
