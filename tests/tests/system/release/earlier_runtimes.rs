@@ -9,7 +9,7 @@ use crate::loopback::earlier_releases::actors::{RELEASES, Talk, converse};
 fn todays_nodes_talk_to_those_of_earlier_releases() {
     let today = Talk::compile("e5749981");
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/earlier-releases");
-    for release in RELEASES {
+    for release in RELEASES.into_iter().chain(["349cdf01", "06381fb8"]) {
         let earlier = folder.join(format!("talk-{release}"));
         assert!(earlier.exists(), "run `.ci/release actors`");
         for (client, server) in [(&earlier, &today.path()), (&today.path(), &earlier)] {
