@@ -159,11 +159,15 @@ impl Site {
 
     /// Lists the agent `a`, with 4 CPUs of which some are used, or else no agent.
     fn list(&mut self, used: Option<usize>) {
+        self.list_as("a", used);
+    }
+
+    fn list_as(&mut self, id: &str, used: Option<usize>) {
         self.wait(Duration::from_secs(6));
         let agent = |used| get_agents::Agent {
             agent_info: v1::AgentInfo {
                 id: Some(v1::AgentId {
-                    value: "a".to_owned(),
+                    value: id.to_owned(),
                 }),
                 ..Default::default()
             },
@@ -778,6 +782,22 @@ fn a_dead_container_costs_no_attempt_although_its_agent_is_lost_before_it_tells_
         site.status(0).state,
         State::Waiting,
         "the command must run again"
+    );
+}
+
+/// A known failure: see tests/sim/known-failures.json.
+#[test]
+#[should_panic(expected = "the result is still on that machine")]
+fn a_result_outlasts_a_new_id_of_its_agent() {
+    let mut site = Site::with(&[(1, 1)]);
+    let tasks = site.offer(1);
+    site.end(&tasks, TaskState::TaskFinished);
+    site.list(Some(0));
+    site.list_as("a-again", Some(0));
+    assert_eq!(
+        site.status(0).counts.lost,
+        0,
+        "the result is still on that machine"
     );
 }
 

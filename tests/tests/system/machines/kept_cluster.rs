@@ -91,6 +91,12 @@ pub(crate) fn restore_some(machines: &mut Machines, folder: &Path, numbers: &[u8
         machine.run(&format!(
             "apt install ./mesos_*.deb {zookeeper}; tar -xf /fixture.tar.gz --acls -C /; . ./users.sh"
         ));
+        // The agents have detected those of the host that made the fixture, and would take new IDs with others.
+        if let Ok(resources) = fs::read(folder.join("resources"))
+            && number <= AGENT
+        {
+            fs::write(machine.path("/etc/mesos-agent/resources"), resources).unwrap();
+        }
         machine.shut_down();
         machine.step_clock(saved + 3600 - now);
     }

@@ -97,7 +97,7 @@ pub(crate) fn check(machines: &Machines) {
 
     // A reboot puts the second command behind the third.
     member(
-        "mesos status waiting | grep -E '(1 done, 1 running, 1|2 done, 1 running, 0) waiting, 0 failed'",
+        "mesos status waiting | tee /dev/stderr | grep -E '(1 done, 1 running, 1|2 done, 1 running, 0) waiting, 0 failed'",
     );
     member("rm -rf out; mesos logs finished --output=out");
     assert_eq!(member("cat out/*.files/result"), "1\n4\n9");
