@@ -115,7 +115,9 @@ impl Unknown<'_> {
         if restored.absent.is_none() || (!paths.is_empty() && !self.has_agents) {
             return Some(Obstacle::Unconfirmed);
         }
-        let absent = restored.absent_hosts().next();
+        // A job's placeholder has no data, and `pinning.rs` decides about its group's volumes.
+        let has_no_data = spec.job().is_some() && spec.task.needs_placeholder();
+        let absent = restored.absent_hosts().next().filter(|_| !has_no_data);
         absent.cloned().map(Obstacle::AgentAway)
     }
 }

@@ -533,6 +533,21 @@ fn a_volume_on_which_no_task_has_started_binds_nobody_to_its_agent() {
 }
 
 #[test]
+fn a_job_on_a_known_volume_waits_for_no_absent_agent_after_a_restore() {
+    let cluster = &mut Cluster::with_addresses(2);
+    let dump = put("shop/dump", with(job("work", Job::default()), &["a"]));
+    deploy_all(cluster, vec![consumer("x", 1, &["a"]), dump]);
+    let export = cluster.records.clone();
+    let is_first = copy(cluster, "a").agent.host == "a0";
+    cluster.cut_off(if is_first { "a1" } else { "a0" });
+    restore(cluster, export);
+    cluster.pass(60);
+    trigger(cluster, "shop/dump");
+    cluster.pass(30);
+    assert_eq!(results(cluster, "shop/dump"), [RunResult::Succeeded]);
+}
+
+#[test]
 fn the_tasks_of_a_returning_agent_are_adopted_in_place_of_those_on_a_new_copy() {
     let cluster = &mut Cluster::new(2);
     cluster.deploy(consumer("web", 0, &["html"]));
