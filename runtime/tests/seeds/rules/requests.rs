@@ -45,7 +45,7 @@ fn judge_order(facts: Facts<'_>, number: usize, request: &SentRequest, verdict: 
         {
             let wait = note.sent.time..note_handled.time;
             if note.sent < sent
-                && wait.end - wait.start >= facts.plan.limits.connect_time
+                && wait.end.saturating_sub(wait.start) >= facts.plan.limits.connect_time
                 && facts.is_disturbed(me, request.target, &wait)
             {
                 verdict.excuse(rule, "a note may have waited too long for a new connection");

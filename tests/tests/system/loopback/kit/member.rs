@@ -121,10 +121,16 @@ fn a_member_runs_and_serves_a_framework() {
         curl(&["--insecure", &url], &authority)
     };
     assert_eq!(get("role").unwrap(), "teams/shop");
+    // The login names another port of the master.
     let mut actors = Command::new(program("mesos"));
     actors.args(["actors", "own", "--master", &cluster.address.to_string()]);
-    Process::start(actors.env("MESOS_LOGIN", format!("mesos1-login-{login}")))
-        .wait_for_line("quitter");
+    actors.envs(
+        settings
+            .iter()
+            .filter_map(|setting| setting.split_once('=')),
+    );
+    actors.envs([("MESOS_PRINCIPAL", ANN), ("MESOS_SECRET", "secret")]);
+    Process::start(&mut actors).wait_for_line("quitter");
     // The actor stops without a response.
     let _ = get("quit");
     assert!(member.wait().success());
