@@ -27,7 +27,7 @@ use crate::machine::limits::MAX_DELAY;
 
 /// A message that has a response. Send it with [`Context::ask`] or [`Node::ask`].
 ///
-/// The receiver handles it with [`Declaration::on_request`] or [`Declaration::on_request_later`].
+/// The receiver declares it by [`on_request`](crate::Declaration::on_request) or [`on_request_later`](crate::Declaration::on_request_later).
 pub trait Request: Message {
     /// The message that the receiver sends back. [Plain values](crate::Serde) are messages, too.
     type Response: Message;
