@@ -51,6 +51,8 @@ pub(super) struct Facts {
     pub(super) is_leader_distrusted: bool,
     /// Number of connected frameworks.
     pub(super) frameworks: usize,
+    /// Whether the master shows any framework, connected or not.
+    pub(super) shows_frameworks: bool,
     /// Names of the disconnected frameworks, without the schedulers of services.
     pub(super) disconnected: Vec<String>,
     /// Names of those schedulers that are disconnected.
@@ -163,6 +165,7 @@ impl Facts {
             ensemble,
             is_leader_distrusted: false,
             frameworks: frameworks.iter().filter(|it| it.connected).count(),
+            shows_frameworks: !frameworks.is_empty(),
             disconnected: disconnected(false),
             absent_schedulers: disconnected(true),
             hoarders: hoarders?,

@@ -81,6 +81,16 @@ fn metrics_reveal_faults() {
 }
 
 #[test]
+fn a_framework_that_returns_between_two_reads_is_not_called_hidden() {
+    let metrics = json!({"master/frameworks_connected": 1});
+    let mut facts = cluster(Vec::new());
+    facts.daemons = vec![daemon(Kind::Leader, "head", "192.0.2.1", metrics)];
+    assert!(faults(&facts).contains("Hidden from you"));
+    facts.shows_frameworks = true;
+    assert!(!faults(&facts).contains("Hidden from you"));
+}
+
+#[test]
 fn loopback_is_a_fault_only_beside_other_addresses() {
     let local = |kind| {
         daemon(

@@ -169,7 +169,7 @@ pub(super) fn frameworks(facts: &Facts) -> Vec<Finding> {
     let is_settled = (facts.missing.iter()).all(|it| it.state != Absence::Recovering);
     let hides_all = |it: &Daemon| {
         let count = metrics(it)?.frameworks_connected.filter(|_| is_settled)?;
-        (facts.frameworks == 0 && count > 0.0).then(|| format!("{count} connected"))
+        (!facts.shows_frameworks && count > 0.0).then(|| format!("{count} connected"))
     };
     check.report(
         Level::Warn,
