@@ -105,10 +105,9 @@ fn judge_gaps(
 fn excuse(facts: Facts<'_>, link: &Link, is_from_linker: bool) -> Option<&'static str> {
     let exit = link.exit.as_ref().map(|(moment, _)| moment.time);
     let span = link.made.time..exit.unwrap_or(facts.history.end);
-    let has_ended = exit.is_some() || facts.history.lives[link.linker].end.is_some();
     if !is_from_linker && (facts.plan).is_one_way(facts.machine(link.linker), link.target) {
         Some("the link doesn't watch the one-way connection back")
-    } else if is_from_linker && has_ended && facts.has(Incident::Stop(link.target), &span) {
+    } else if is_from_linker && exit.is_some() && facts.has(Incident::Stop(link.target), &span) {
         Some("another actor has taken the name while the exit was on its way")
     } else {
         None

@@ -6,7 +6,7 @@ use runtime::{AskError, ExitReason, Refusal};
 
 use super::{Facts, Rule, Verdict};
 use crate::history::{Incident, SentRequest};
-use crate::plan::{Kind, Question, VICTIM};
+use crate::plan::{Kind, Question};
 
 /// Time within which a server that holds no mailbox responds. It is far below that of a hold.
 const RESPONSE_TIME: Duration = Duration::from_secs(20);
@@ -35,22 +35,11 @@ fn judge_order(facts: Facts<'_>, number: usize, request: &SentRequest, verdict: 
     if facts.plan.is_one_way(me, request.target) && facts.is_disturbed(me, request.target, &span) {
         return verdict.excuse(rule, "a one-way connection may have been replaced");
     }
-    if me == VICTIM && facts.plan.machines.contains(&Kind::Impostor) {
-        return verdict.excuse(rule, "two nodes claim the asker's address");
-    }
     for (other, note) in history.notes.iter().enumerate() {
         if let Some((note_handled, receiver)) = note.handled.first()
             && note.sender == server
             && *receiver == request.asker
         {
-            let wait = note.sent.time..note_handled.time;
-            if note.sent < sent
-                && wait.end.saturating_sub(wait.start) >= facts.plan.limits.connect_time
-                && facts.is_disturbed(me, request.target, &wait)
-            {
-                verdict.excuse(rule, "a note may have waited too long for a new connection");
-                continue;
-            }
             let holds = (note.sent < sent) == (note_handled < handled);
             verdict.judge(rule, "responses and notes", holds, || {
                 format!("response {number} and note {other} have changed places")
