@@ -107,7 +107,12 @@ impl<'a, A: Actor> Context<'a, A> {
     /// Sends a message. It arrives at most once. While a [link](Self::link) to the receiver lasts, messages arrive
     /// in order and without a gap.
     pub fn send<M: Message>(&self, to: &Pid, message: M) {
-        self.post(Envelope::read(self.me().clone(), to.clone()), message);
+        // Up to release 1.14, a request's handler could also respond in this way.
+        let envelope = match &self.core.reply_due {
+            Some((name, reply)) if *name == M::NAME && reply.to == *to => reply.clone(),
+            _ => Envelope::read(self.me().clone(), to.clone()),
+        };
+        self.post(envelope, message);
     }
 
     pub(super) fn post<M: Message>(&self, envelope: Envelope, message: M) {
