@@ -95,6 +95,7 @@ impl Agent {
         let container_id = id.clone();
         context.run(ending, move |agent, termination, context| {
             agent.report_limitation(container_id.clone(), context);
+            agent.report_successes(container_id.clone(), context);
             let status = termination.and_then(|termination| termination.status);
             let termination = Termination {
                 status: status.map(std::process::ExitStatus::into_raw),
@@ -135,7 +136,10 @@ impl Agent {
                 };
                 // Executors are about to report the tasks that have failed meanwhile.
                 for id in known {
-                    agent.report_limitation(id, context);
+                    agent.report_limitation(id.clone(), context);
+                    if !running.contains(&id) {
+                        agent.report_successes(id, context);
+                    }
                 }
                 for id in &running {
                     match id.parent() {
@@ -185,6 +189,20 @@ impl Agent {
                 termination,
             };
             self.input(input, context);
+        }
+    }
+
+    /// Tells the core of the successes that the executor of an ended container has noted.
+    fn report_successes(&mut self, container_id: ContainerId, context: &mut Context<'_, Self>) {
+        let sandbox = self.core.sandbox_with_successes(&container_id);
+        if let Some(notes) = sandbox.and_then(|sandbox| self.ports.disk.successes(sandbox)) {
+            self.input(
+                Input::SuccessesNoted {
+                    container_id,
+                    notes,
+                },
+                context,
+            );
         }
     }
 
@@ -243,6 +261,7 @@ fn config(launch: ContainerLaunch) -> ContainerConfig {
         user: launch.user,
         needs_personal_user: launch.needs_personal_user,
         task_data: launch.task_data,
+        has_result: extensions::results::has_result(labels),
         rules: ImageRules::of(labels),
         image_user: image_user(labels).map(str::to_owned),
         image_settings: extensions::image_settings::label(labels).map(str::to_owned),

@@ -4,6 +4,7 @@ mod ballast;
 mod volumes;
 
 use std::fs::{self, File};
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,9 +14,13 @@ use std::{fmt, io, thread};
 use agent_core::input::FoundSandbox;
 use agent_core::{Config, DiskAmount, DiskSpace, VolumeFolder};
 use daemon::store::keep_private;
+use extensions::results::SUCCESSES_FILE;
 use files::sandboxes::{SandboxOwner, Sandboxes};
 use model::AgentId;
-use rustix::fs::{AtFlags, CWD, FlockOperation, Timespec, Timestamps, UTIME_NOW, flock, utimensat};
+use rustix::fs::{
+    AtFlags, CWD, FlockOperation, Mode, OFlags, Timespec, Timestamps, UTIME_NOW, flock, open,
+    syncfs, utimensat,
+};
 use rustix::io::Errno;
 use thiserror::Error;
 use tokio::task::spawn_blocking;
@@ -37,6 +42,9 @@ const LOCK_POLL: Duration = Duration::from_millis(10);
 
 /// Depth of the sandboxes below an agent's folder, as in `frameworks/F/executors/E/runs/C`.
 const SANDBOX_DEPTH: usize = 6;
+
+/// Maximum number of bytes that are read of a [`SUCCESSES_FILE`]. The tasks of a shared executor fit.
+const MAX_SUCCESSES_BYTES: u64 = 64 << 10;
 
 /// A future result. The error is human-readable.
 pub type Answer<T> = Pin<Box<dyn Future<Output = Result<T, String>> + Send>>;
@@ -78,6 +86,16 @@ pub trait Disk: Send + Sync + fmt::Debug {
 
     /// Stores the owner of a sandbox for as long as the sandbox exists. A simulated disk returns `None`.
     fn store_owner(&self, _sandbox: PathBuf, _owner: SandboxOwner) -> Option<Answer<()>> {
+        None
+    }
+
+    /// Makes all that was written to the filesystem of `path` before this call survive a power failure.
+    fn sync(&self, _path: PathBuf) -> Answer<()> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Returns the content of a sandbox's [`SUCCESSES_FILE`], if it has one. Blocks briefly.
+    fn successes(&self, _sandbox: &Path) -> Option<String> {
         None
     }
 
@@ -243,6 +261,18 @@ impl Disk for RealDisk {
         Some(aside(move || {
             owner.write(&sandbox).map_err(|error| error.to_string())
         }))
+    }
+
+    fn sync(&self, path: PathBuf) -> Answer<()> {
+        let sync = move || io::Result::Ok(syncfs(File::open(path)?)?);
+        aside(move || sync().map_err(|error| error.to_string()))
+    }
+
+    fn successes(&self, sandbox: &Path) -> Option<String> {
+        // The task can replace the file by a link or a pipe.
+        let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
+        let file = File::from(open(sandbox.join(SUCCESSES_FILE), flags, Mode::empty()).ok()?);
+        io::read_to_string(file.take(MAX_SUCCESSES_BYTES)).ok()
     }
 
     fn touch(&self, paths: Vec<PathBuf>) -> Answer<()> {

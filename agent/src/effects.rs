@@ -133,6 +133,15 @@ impl Agent {
                     },
                 );
             }
+            Effect::SyncResults => {
+                let syncing = self
+                    .ports
+                    .disk
+                    .sync(agent_core::paths::agents(&self.work_dir));
+                context.run_as("sync results", syncing, |agent, result, context| {
+                    agent.input(Input::ResultsSynced(result), context);
+                });
+            }
             Effect::TouchSandboxes(paths) => {
                 let touching = self.ports.disk.touch(paths);
                 context.run_as("touch sandboxes", touching, |_, result, _| {

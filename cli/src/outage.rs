@@ -51,12 +51,8 @@ impl Outage {
 }
 
 fn is_temporary(error: &(dyn Error + 'static)) -> bool {
-    match error.downcast_ref() {
-        Some(SchedulerError::Master(error)) => error.is_temporary(),
-        Some(SchedulerError::Refused { status, .. }) => *status >= 500,
-        Some(SchedulerError::Unauthenticated(_)) => false,
-        // A new master lists the scheduler only after a while.
-        Some(_) => true,
+    match error.downcast_ref::<SchedulerError>() {
+        Some(error) => error.is_temporary(),
         None => error.downcast_ref().is_some_and(|it: &ClusterError| {
             // With 429, a gateway has too many requests of this login.
             it.is_temporary() || matches!(it, ClusterError::Refused { status: 429, .. })

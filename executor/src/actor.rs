@@ -102,6 +102,11 @@ impl<M: Machine> TaskExecutor<M> {
         let machine = self.machines.get_mut(&id.value);
         match effect {
             Effect::Update(status) => self.update(*status, context),
+            Effect::NoteSuccess => {
+                if let Some(machine) = machine {
+                    machine.note_success(&id);
+                }
+            }
             Effect::Start(task) => {
                 let mut machine = (self.create)();
                 if let Some(container) = self.group.container_of(&id) {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use extensions::task::CheckAddress;
 use messages::v1::network_info::Protocol;
 use messages::v1::{
     CheckInfo, CheckStatusInfo, CommandInfo, HealthCheck, check_info, check_status_info,
@@ -42,6 +43,8 @@ pub struct Probe {
     pub target: Target,
     /// Maximum duration.
     pub timeout: Duration,
+    /// The only address at which an HTTP or TCP probe may reach the task. `None` allows all.
+    pub address: Option<CheckAddress>,
 }
 
 /// The way to look at a task.
@@ -86,7 +89,9 @@ impl Finding {
         match exit {
             Exit::Status(status) => Ok(Self::Exited(status)),
             Exit::Signal { number, .. } => Ok(Self::Exited(SIGNAL_STATUS + number)),
-            Exit::OutOfMemory { .. } => Err(format!("the command {exit}")),
+            Exit::OutOfMemory { .. } | Exit::OutputLost { .. } => {
+                Err(format!("the command {exit}"))
+            }
         }
     }
 }
@@ -152,7 +157,11 @@ impl Schedule {
             timeout => timeout,
         };
         Self {
-            probe: Probe { target, timeout },
+            probe: Probe {
+                target,
+                timeout,
+                address: None,
+            },
             delay: seconds(delay),
             interval: seconds(interval),
         }

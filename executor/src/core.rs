@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use extensions::ends::Details;
+use extensions::results::has_result;
+use extensions::task::CheckAddress;
 use messages::v1::{
     ContainerId, ContainerStatus, DurationInfo, KillPolicy, TaskInfo, TaskState, TaskStatus,
     task_status::Reason,
@@ -106,6 +109,8 @@ impl Timer {
 pub enum Effect {
     /// Send a status update.
     Update(Box<TaskStatus>),
+    /// Note the success of a batch's command where the agent finds it, in case the update doesn't get there.
+    NoteSuccess,
     /// Start the task. The result is [`Input::Started`], [`Input::NotPrepared`] or [`Input::NotStarted`].
     Start(Box<TaskInfo>),
     /// Look at the running task. The result is [`Input::Probed`].
@@ -203,6 +208,8 @@ pub struct Core {
     is_undisturbed: bool,
     /// The reason for which the executor itself has killed the task.
     kill_reason: Option<String>,
+    /// The facts for the last update.
+    details: Details,
 }
 
 impl Core {
@@ -224,6 +231,7 @@ impl Core {
             is_healthy: None,
             is_undisturbed: false,
             kill_reason: None,
+            details: Details::default(),
         }
     }
 
@@ -306,7 +314,8 @@ impl Core {
         let now = turn.env.now;
         let health = task.health_check.as_ref();
         self.health = health.and_then(|check| Health::new(check, now));
-        if let Some(health) = &self.health {
+        if let Some(health) = &mut self.health {
+            health.schedule.probe.address = CheckAddress::of(task.labels.as_ref());
             turn.set_timer(Timer::Probe(CheckKind::Health), health.schedule.delay);
         }
         match self.is_short {
@@ -486,8 +495,16 @@ impl Core {
                 TaskState::TaskFailed,
                 Some(Reason::ContainerLimitationMemory),
             ),
+            _ if matches!(exit, Exit::OutputLost { .. }) => {
+                (TaskState::TaskFailed, Some(Reason::ContainerLimitationDisk))
+            }
             _ => (TaskState::TaskFailed, None),
         };
+        if state != TaskState::TaskFinished {
+            self.details = exit.details();
+        } else if (self.task.as_ref()).is_some_and(|task| has_result(task.labels.as_ref())) {
+            turn.push(Effect::NoteSuccess);
+        }
         let cause = self.kill_reason.take();
         let cause = cause.map_or_else(String::new, |cause| format!(", because {cause}"));
         self.end(turn, state, reason, format!("{noun} {exit}{cause}"));
@@ -537,6 +554,7 @@ impl Core {
         let check = task.check.as_ref();
         let network = self.started.network.as_ref();
         let mut labels = self.started.labels.take();
+        self.details.add_to(&mut labels);
         if matches!(state, TaskState::TaskFinished | TaskState::TaskFailed)
             && self.is_undisturbed
             && own_exit::is_marked(task.labels.as_ref())

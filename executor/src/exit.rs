@@ -1,6 +1,8 @@
 //! The ways in which a task ends.
 
-use std::fmt;
+use std::{fmt, io};
+
+use extensions::ends::{self, Details, Limit, signal_name};
 
 /// The end of a task. Displayed like in Apache Mesos: `exited with status 1`, `terminated with signal
 /// Killed`.
@@ -20,12 +22,39 @@ pub enum Exit {
         /// The limit.
         limit_bytes: u64,
     },
+    /// Its output is a result, and could not be written.
+    OutputLost {
+        /// The system's number of the error.
+        errno: i32,
+    },
 }
 
 impl Exit {
     /// Returns whether the task exited with status 0.
     pub fn is_success(self) -> bool {
         self == Self::Status(0)
+    }
+
+    /// Returns the facts for the task's last status.
+    pub(crate) fn details(self) -> Details {
+        let exit = match self {
+            Self::Status(status) => status.try_into().ok().map(ends::Exit::Status),
+            Self::Signal { number, .. } => number.try_into().ok().map(ends::Exit::Signal),
+            Self::OutOfMemory { .. } => Some(ends::Exit::KILLED),
+            Self::OutputLost { errno } => {
+                let is_full =
+                    io::Error::from_raw_os_error(errno).kind() == io::ErrorKind::StorageFull;
+                return Details::of_limit(if is_full {
+                    Limit::AgentDisk
+                } else {
+                    Limit::Disk
+                });
+            }
+        };
+        Details {
+            exit,
+            ..Details::default()
+        }
     }
 }
 
@@ -36,18 +65,15 @@ impl fmt::Display for Exit {
             Self::OutOfMemory { limit_bytes } => {
                 write!(f, "exceeded its memory limit of {} MB", limit_bytes >> 20)
             }
+            Self::OutputLost { errno } => {
+                let error = io::Error::from_raw_os_error(errno);
+                write!(f, "could not write its output: {error}")
+            }
             Self::Signal {
                 number,
                 core_dumped,
             } => {
-                f.write_str("terminated with signal ")?;
-                let name = usize::try_from(number)
-                    .ok()
-                    .and_then(|place| SIGNALS.get(place));
-                match name {
-                    Some(name) => f.write_str(name)?,
-                    None => write!(f, "Real-time signal {}", number - FIRST_REAL_TIME)?,
-                }
+                write!(f, "terminated with signal {}", signal_name(number))?;
                 if core_dumped {
                     f.write_str(" (core dumped)")
                 } else {
@@ -57,45 +83,6 @@ impl fmt::Display for Exit {
         }
     }
 }
-
-/// First real-time signal. The C library has no individual descriptions for these.
-const FIRST_REAL_TIME: i32 = 34;
-
-/// Descriptions of signals in the C library, by number.
-const SIGNALS: [&str; 32] = [
-    "Unknown signal 0",
-    "Hangup",
-    "Interrupt",
-    "Quit",
-    "Illegal instruction",
-    "Trace/breakpoint trap",
-    "Aborted",
-    "Bus error",
-    "Floating point exception",
-    "Killed",
-    "User defined signal 1",
-    "Segmentation fault",
-    "User defined signal 2",
-    "Broken pipe",
-    "Alarm clock",
-    "Terminated",
-    "Stack fault",
-    "Child exited",
-    "Continued",
-    "Stopped (signal)",
-    "Stopped",
-    "Stopped (tty input)",
-    "Stopped (tty output)",
-    "Urgent I/O condition",
-    "CPU time limit exceeded",
-    "File size limit exceeded",
-    "Virtual timer expired",
-    "Profiling timer expired",
-    "Window changed",
-    "I/O possible",
-    "Power failure",
-    "Bad system call",
-];
 
 #[cfg(test)]
 mod tests {

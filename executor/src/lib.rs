@@ -30,6 +30,7 @@ pub mod program;
 mod program_search;
 mod shell;
 mod signals;
+pub mod successes;
 mod uploads;
 
 pub use program::{default_main, main};

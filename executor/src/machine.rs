@@ -3,7 +3,7 @@
 use std::pin::Pin;
 
 use bytes::Bytes;
-use messages::v1::{ContainerId, Labels, NetworkInfo, TaskInfo};
+use messages::v1::{ContainerId, Labels, NetworkInfo, TaskId, TaskInfo};
 
 use crate::check::{Probe, ProbeResult};
 use crate::exit::Exit;
@@ -64,6 +64,9 @@ pub trait Machine: Send + 'static {
     fn is_undisturbed(&self) -> bool {
         false
     }
+
+    /// Notes the success of a batch's command, as [`successes::note`](crate::successes::note) does.
+    fn note_success(&self, _task: &TaskId) {}
 
     /// Looks at the running task.
     fn probe(&mut self, probe: &Probe) -> Pending<ProbeResult>;

@@ -6,9 +6,11 @@ mod socket;
 mod url;
 
 use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Instant;
 
 use client::probe::{self, Outcome};
+use extensions::task::CheckAddress;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
@@ -25,15 +27,32 @@ pub fn run(probe: &Probe, pid: Option<i64>) -> Pending<ProbeResult> {
     let probe = probe.clone();
     Box::pin(async move {
         let deadline = Instant::now() + probe.timeout;
-        match timeout(probe.timeout, look(probe.target, Network { pid, deadline })).await {
+        match timeout(
+            probe.timeout,
+            look(probe.target, probe.address, Network { pid, deadline }),
+        )
+        .await
+        {
             Ok(found) => found.map_err(|error| error.to_string()),
             Err(_) => Err(TOO_LATE.to_owned()),
         }
     })
 }
 
-async fn look(target: Target, network: Network) -> io::Result<Finding> {
-    let connect = |port, is_ipv6| network.connect(move || Ok(task_addresses(port, is_ipv6)));
+async fn look(
+    target: Target,
+    address: Option<CheckAddress>,
+    network: Network,
+) -> io::Result<Finding> {
+    let is_dialled = address.is_some();
+    let connect = async move |port, is_ipv6| match address {
+        Some(address) => connect_like_proxy(address, port, network).await,
+        None => {
+            network
+                .connect(move || Ok(task_addresses(port, is_ipv6)))
+                .await
+        }
+    };
     match target {
         Target::Command(_) => Err(io::Error::other("this is not a network probe")),
         Target::Tcp { port, is_ipv6 } => connect(port, is_ipv6).await.map(|_| Finding::Connected),
@@ -44,14 +63,59 @@ async fn look(target: Target, network: Network) -> io::Result<Finding> {
             path,
         } => {
             let (socket, peer) = connect(port, is_ipv6).await?;
-            let url = Url::new(is_encrypted, peer, &path)?;
-            follow(url, socket, network).await.map(Finding::Responded)
+            // Servers with a list of allowed hosts can't know their agent's address, so `Host` names loopback.
+            let named = if is_dialled {
+                (Ipv4Addr::LOCALHOST, port).into()
+            } else {
+                peer
+            };
+            let url = Url::new(is_encrypted, named, &path)?;
+            follow(url, socket, peer, network)
+                .await
+                .map(Finding::Responded)
         }
     }
 }
 
-/// Requests a URL through a connection to its host, and follows redirects. Returns the last status code.
-async fn follow(mut url: Url, mut socket: TcpStream, network: Network) -> io::Result<u16> {
+/// Connects to the address that the proxy dials, and says so if the task listens on loopback instead.
+async fn connect_like_proxy(
+    address: CheckAddress,
+    port: u16,
+    network: Network,
+) -> io::Result<(TcpStream, SocketAddr)> {
+    let dialled = move || match address {
+        CheckAddress::Agent(host) => host_addresses(&host, port),
+        CheckAddress::Container => {
+            let all = task_addresses(port, false).into_iter();
+            Ok(all.filter(|address| !address.ip().is_loopback()).collect())
+        }
+    };
+    let refusal = match network.connect(dialled.clone()).await {
+        Ok(connected) => return Ok(connected),
+        Err(refusal) => refusal,
+    };
+    let Ok((_, loopback)) = network
+        .connect(move || host_addresses("localhost", port))
+        .await
+    else {
+        return Err(refusal);
+    };
+    // The task may have begun to listen since the first attempt.
+    network.connect(dialled).await.map_err(|_| {
+        io::Error::other(format!(
+            "the task listens only on {loopback}, where its published port can't reach it: let it listen on 0.0.0.0"
+        ))
+    })
+}
+
+/// Requests a URL through a connection to the task at `peer`, and follows redirects. Returns the last status code.
+async fn follow(
+    mut url: Url,
+    mut socket: TcpStream,
+    peer: SocketAddr,
+    network: Network,
+) -> io::Result<u16> {
+    let task = (url.host.clone(), url.port);
     let mut redirects = 0;
     loop {
         let location = match get(&url, socket).await? {
@@ -65,8 +129,15 @@ async fn follow(mut url: Url, mut socket: TcpStream, network: Network) -> io::Re
         }
         let failed = |error| io::Error::other(format!("cannot follow a redirect: {error}"));
         url = url.join(&location).map_err(failed)?;
-        let (host, port) = (url.host.clone(), url.port);
-        let connected = network.connect(move || host_addresses(&host, port));
+        let next = (url.host.clone(), url.port);
+        let is_task = next == task;
+        let connected = network.connect(move || {
+            if is_task {
+                Ok(vec![peer])
+            } else {
+                host_addresses(&next.0, next.1)
+            }
+        });
         (socket, _) = connected.await.map_err(failed)?;
     }
 }

@@ -10,6 +10,7 @@ use rustix::stdio::{dup2_stderr, dup2_stdout, stderr, stdout};
 use task_process::output::{Log, log_pipe};
 use tokio::net::unix::pipe::Receiver;
 use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::Notify;
 
 /// The standard output and the standard error of a task.
 #[derive(Debug)]
@@ -29,6 +30,8 @@ pub(crate) struct Stream {
 struct Relay {
     pipe: Receiver,
     log: Log,
+    /// Signals that the log has lost output.
+    failed: Notify,
 }
 
 impl Output {
@@ -70,6 +73,23 @@ impl Output {
             let _ = relay.copy();
         }
     }
+
+    /// Returns the number of the error by which a log has lost output.
+    pub(crate) fn errno(&self) -> Option<i32> {
+        self.stdout
+            .relay
+            .log
+            .errno()
+            .or(self.stderr.relay.log.errno())
+    }
+
+    /// Waits until a log has lost output.
+    pub(crate) async fn failed(&self) {
+        tokio::select! {
+            () = self.stdout.relay.failed.notified() => {}
+            () = self.stderr.relay.failed.notified() => {}
+        }
+    }
 }
 
 impl Stream {
@@ -78,6 +98,7 @@ impl Stream {
         let relay = Arc::new(Relay {
             pipe: Receiver::from_owned_fd_unchecked(reader)?,
             log: Log::new(log),
+            failed: Notify::new(),
         });
         tokio::spawn(Arc::clone(&relay).run());
         Ok(Self { writer, relay })
@@ -91,7 +112,11 @@ impl Stream {
 
 impl Relay {
     fn copy(&self) -> io::Result<usize> {
-        self.log.copy_from(self.pipe.as_fd())
+        let copied = self.log.copy_from(self.pipe.as_fd());
+        if self.log.errno().is_some() {
+            self.failed.notify_one();
+        }
+        copied
     }
 
     async fn run(self: Arc<Self>) {

@@ -3,9 +3,11 @@
 use std::io;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
+use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 
-use messages::v1::{Labels, TaskInfo};
+use extensions::results::has_result;
+use messages::v1::{Labels, TaskId, TaskInfo};
 use rustix::process::Signal;
 use tokio::sync::{Notify, OnceCell, oneshot};
 use tokio::time::timeout;
@@ -21,7 +23,7 @@ use crate::machine::{KillSignal, Machine, Pending, Running, Started};
 use crate::output::Output;
 use crate::process_tree::{self, Process};
 use crate::shell::{self, Shell};
-use crate::{network_probe, program_search, signals};
+use crate::{network_probe, program_search, signals, successes};
 
 /// Runs a task as processes of this machine.
 #[derive(Debug, Clone)]
@@ -263,6 +265,20 @@ impl Processes {
         Ok(shell.map_or(exit, |shell| shell.exit_after(exit)))
     }
 
+    /// Like [`Self::exit`], for a command whose output is its result. It is killed and fails once some of that is lost.
+    async fn exit_with_result(mut self, leader: oneshot::Receiver<Exit>) -> Result<Exit, String> {
+        let mut ending = pin!(self.clone().exit(leader));
+        let exit = tokio::select! {
+            exit = &mut ending => exit,
+            () = self.output().failed() => {
+                self.signal(KillSignal::Kill);
+                ending.await
+            }
+        };
+        let errno = self.output().errno();
+        errno.map_or(exit, |errno| Ok(Exit::OutputLost { errno }))
+    }
+
     /// Runs a command beside the task. Kills it if it takes too long.
     fn run(&self, command: Command, probe: &Probe) -> Pending<ProbeResult> {
         let (started, time) = (
@@ -305,6 +321,10 @@ impl Machine for Processes {
         !self.children.is_terminating()
     }
 
+    fn note_success(&self, task: &TaskId) {
+        successes::note(task);
+    }
+
     fn prepare(&mut self, task: &TaskInfo) -> Result<(), String> {
         if let Some(shared) = &self.shared {
             let output = shared.enter_folder(&task.task_id)?;
@@ -321,6 +341,7 @@ impl Machine for Processes {
             command
         });
         let processes = self.clone();
+        let has_result = has_result(task.labels.as_ref());
         Box::pin(async move {
             let command = command.map_err(|error| error.to_string())?;
             let command = processes.task.command.get_or_init(|| command);
@@ -345,7 +366,11 @@ impl Machine for Processes {
                     labels: processes.status_labels.clone(),
                     ..Started::default()
                 },
-                exit: Box::pin(processes.exit(exit)),
+                exit: if has_result {
+                    Box::pin(processes.exit_with_result(exit))
+                } else {
+                    Box::pin(processes.exit(exit))
+                },
             })
         })
     }

@@ -225,6 +225,8 @@ pub struct ContainerConfig {
     pub image_user: Option<String>,
     /// The value of the task's label [`image_settings`](extensions::image_settings).
     pub image_settings: Option<String>,
+    /// Whether its output is the result of a batch, and so is never rotated.
+    pub has_result: bool,
     /// The `data` of its task, which the fetcher gets on its standard input. It can have secrets.
     pub task_data: Vec<u8>,
 }

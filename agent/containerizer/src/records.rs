@@ -57,6 +57,9 @@ pub(crate) struct ContainerRecord {
     /// The limits of its logs, if it has asked for its own.
     #[serde(default)]
     pub(crate) log_rotation: Option<Rotation>,
+    /// Whether its logs are the result of a batch, and so have no limits.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_result: bool,
     #[serde(default)]
     pub(crate) images: ImageRecord,
     /// The rules for its volumes.

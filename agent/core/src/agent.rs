@@ -22,6 +22,7 @@ use crate::handle::operation_queue::OperationQueue;
 use crate::handle::recovery::Recovery;
 use crate::handle::registration::Unanswered;
 use crate::handle::sharing::Sharing;
+use crate::handle::successes::Successes;
 use crate::handle::volume_files::VolumeFiles;
 use crate::input::Input;
 use crate::limits::{CLEANUP_TIMEOUT, TOTAL_PING_TIMEOUT};
@@ -56,6 +57,7 @@ pub struct Agent {
     pub(crate) gc: Gc,
     /// Sandboxes that are not removed when they are due.
     pub(crate) results: KeptResults,
+    pub(crate) successes: Successes,
     /// The launches that a restored scheduler asks for.
     pub(crate) launches: Memory,
     pub(crate) reserve: DiskReserve,
@@ -152,6 +154,7 @@ impl Agent {
             volume_files: BTreeMap::new(),
             gc: Gc::default(),
             results: KeptResults::default(),
+            successes: Successes::default(),
             launches: Memory::default(),
             ping_timeout: TOTAL_PING_TIMEOUT,
             containers: BTreeMap::new(),
@@ -237,6 +240,11 @@ impl Agent {
             Input::FormerSandboxes(agent, found) => self.former_sandboxes_found(&agent, found),
             Input::ResultsReviewed(changes) => self.results_reviewed(turn, changes),
             Input::ResultsMeasured { sizes, space } => self.results_measured(turn, sizes, space),
+            Input::ResultsSynced(result) => self.results_synced(turn, &result),
+            Input::SuccessesNoted {
+                container_id,
+                notes,
+            } => self.successes_noted(turn, &container_id, &notes),
             Input::DiskUsage(usage) => self.disk_usage(turn, usage),
             Input::DiskSpace(space) => self.space_checked(turn, space),
             Input::ContainersMeasured { footprints, space } => {
@@ -254,6 +262,7 @@ impl Agent {
         for (framework, executor) in std::mem::take(&mut self.to_grant) {
             self.grant(turn, &framework, &executor);
         }
+        self.begin_sync(turn);
         self.complete_recovery(turn);
         self.advance_operations(turn);
         self.advance_erasures(turn);

@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use extensions::results::{BATCH_LABEL, BatchId, Mark};
+use extensions::results::{BATCH_LABEL, Mark, has_result, mark_command};
 use messages::v1;
 use model::Role;
 use model::ids::FrameworkId;
@@ -75,7 +75,7 @@ pub(crate) fn shared(config: &Config, task: &v1::TaskInfo) -> v1::ExecutorInfo {
     }
     v1::ExecutorInfo {
         name: Some("Shared Command Executor".to_owned()),
-        labels: Mark::of(task.labels.as_ref()).map(|it| batch_labels(it.batch)),
+        labels: batch_labels(task.labels.as_ref()),
         command: Some(v1::CommandInfo {
             shell: Some(false),
             value: program.map(|path| path.display().to_string()),
@@ -90,13 +90,18 @@ pub(crate) fn shared(config: &Config, task: &v1::TaskInfo) -> v1::ExecutorInfo {
     }
 }
 
-/// Returns the labels of a shared executor for a detached batch. Its sandbox is kept and released as a whole.
-fn batch_labels(batch: BatchId) -> v1::Labels {
-    let labels = vec![v1::Label {
-        key: BATCH_LABEL.to_owned(),
-        value: Some(batch.to_string()),
-    }];
-    v1::Labels { labels }
+/// Returns the labels of a shared executor for a batch. A detached batch's sandbox is kept and released as a whole.
+fn batch_labels(of_task: Option<&v1::Labels>) -> Option<v1::Labels> {
+    let mut labels = Mark::of(of_task).map(|mark| v1::Labels {
+        labels: vec![v1::Label {
+            key: BATCH_LABEL.to_owned(),
+            value: Some(mark.batch.to_string()),
+        }],
+    });
+    if has_result(of_task) {
+        mark_command(&mut labels);
+    }
+    labels
 }
 
 /// Formats a command for the executor's name.

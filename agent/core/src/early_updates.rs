@@ -28,7 +28,7 @@ impl Agent {
             }
             return;
         }
-        self.take_update(turn, framework_id, executor_id, status);
+        self.take_or_hold_update(turn, framework_id, executor_id, status);
     }
 
     /// Handles the updates that waited for the container's status.
@@ -45,7 +45,7 @@ impl Agent {
         let executor = self.executor_mut(framework_id, executor_id);
         let early = executor.map(|it| std::mem::take(&mut it.early_updates));
         for status in early.unwrap_or_default() {
-            self.take_update(turn, framework_id, executor_id, status);
+            self.take_or_hold_update(turn, framework_id, executor_id, status);
         }
     }
 }

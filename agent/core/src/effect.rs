@@ -155,6 +155,8 @@ pub enum Effect {
     /// Find the sandboxes of a former agent. The result is an
     /// [`Input::FormerSandboxes`](crate::Input::FormerSandboxes).
     FindFormerSandboxes(AgentId),
+    /// Write all that sandboxes have now to the disk. The result is an [`Input::ResultsSynced`](crate::Input::ResultsSynced).
+    SyncResults,
     /// Set the modification time of sandboxes to now. A restarted agent counts their age from it.
     TouchSandboxes(Vec<PathBuf>),
     /// Remove a folder and its contents, except for filesystems that are mounted there.

@@ -75,6 +75,15 @@ pub enum Input {
     },
     /// The task of a shared executor has left nothing in this container. Comes before the task's last update.
     ContainerVacated(ContainerId),
+    /// An executor has left a [`SUCCESSES_FILE`](extensions::results::SUCCESSES_FILE). Comes before the end of its container.
+    SuccessesNoted {
+        /// The container.
+        container_id: ContainerId,
+        /// The file's content.
+        notes: String,
+    },
+    /// Result of [`Effect::SyncResults`](crate::Effect::SyncResults).
+    ResultsSynced(Result<(), String>),
     /// A container is running. Result of
     /// [`Effect::LaunchContainer`](crate::Effect::LaunchContainer).
     ContainerLaunched {

@@ -305,6 +305,7 @@ fn config(launch: NestedLaunch) -> ContainerConfig {
         rules: Default::default(),
         image_user: None,
         image_settings: None,
+        has_result: false,
         task_data: Vec::new(),
         needs_personal_user: false,
         environment: Vec::new(),

@@ -39,7 +39,7 @@ pub(crate) const FLAGS: &[Flag] = &[
     Flag::bytes(
         "max_container_log_size",
         "Size at which a container's stdout or stderr is rotated. One old file is kept,\n\
-         as stdout.1 or stderr.1.",
+         as stdout.1 or stderr.1. The output of a batch is never rotated.",
     )
     .default("100MB"),
     Flag::path(

@@ -65,6 +65,8 @@ struct IndexedBatch {
     is_collected: bool,
     sandbox_count: usize,
     lost: BTreeSet<ExecutorId>,
+    /// The IDs under which the agent has made the sandboxes.
+    agent_ids: BTreeSet<AgentId>,
 }
 
 impl Index {
@@ -112,6 +114,7 @@ impl Index {
             written_review: time,
             is_collected: false,
             sandbox_count: kept.len(),
+            agent_ids: kept.iter().map(|sandbox| sandbox.agent.clone()).collect(),
             lost: gone.into_iter().chain(lost).map(|it| it.executor).collect(),
         };
         self.batches.insert(id, batch);
@@ -158,6 +161,7 @@ impl Index {
             } => self.push(batch, Some(launch), &Line::Ended(framework, task, end)),
             ResultEvent::Kept(id, sandbox) => {
                 if let Some(batch) = self.batches.get_mut(&id) {
+                    batch.agent_ids.insert(sandbox.agent.clone());
                     batch.sandbox_count += 1;
                     self.sandbox_count += 1;
                     self.push(id, None, &Line::Kept(sandbox));
@@ -211,6 +215,7 @@ impl Index {
                 self.changes.insert(id, retention);
             }
             holdings.batches.insert(id, batch.lost.clone());
+            holdings.agent_ids.extend(batch.agent_ids.iter().cloned());
         }
         for id in stale {
             self.push(id, None, &Line::Reviewed(review.scheduler.clone(), now));

@@ -17,7 +17,7 @@ use serde::de::IgnoredAny;
 use tokio::time::{Instant, sleep};
 
 use crate::commands::{Commands, Setup};
-use crate::flags::Common;
+use crate::flags::{Common, duration};
 use crate::framework::START_TIMEOUT;
 use crate::plan::Plan as _;
 use crate::submit::submit;
@@ -33,7 +33,10 @@ pub(crate) async fn run(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
     let mut common = Common::read(Commands::PROGRAM.name, flags)?;
     let archive = pack(flags)?;
     let cluster = Cluster::new(&common.master, common.authorization.clone());
-    let own_team = choose_team(own_teams(&cluster).await?, flags)?;
+    let own_team = choose_team(
+        own_teams(&cluster, duration(flags, "max_outage")?).await?,
+        flags,
+    )?;
     // Administrators see the flags. Rules of the site's own may still let this login in.
     if own_team.is_none()
         && cluster.is_from_init()
@@ -63,6 +66,8 @@ pub(crate) async fn run(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
         };
         submit(flags, &common, base, &scheduler, archive).await?;
         return Ok(ExitCode::SUCCESS);
+    } else if flags.is_given("max_outage") {
+        return Err("--max-outage needs --detach. Other batches wait for a master that they have once reached".into());
     } else if flags.is_given("keep") {
         return Err(
             "--keep needs --detach. Agents keep the output of other commands for their --gc_delay"
@@ -83,9 +88,12 @@ pub(crate) async fn run(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
 
 /// Asks for the user's teams. A person at a terminal learns at once that there is no master. A script may have just
 /// started one, so it waits as long as the framework would.
-async fn own_teams(cluster: &Cluster) -> Result<Vec<String>, ClusterError> {
+async fn own_teams(
+    cluster: &Cluster,
+    max_outage: Option<Duration>,
+) -> Result<Vec<String>, ClusterError> {
     // An interactive shell gives each command a process group of its own, and a script doesn't.
-    if io::stderr().is_terminal() && getpgrp() == getpid() {
+    if max_outage.is_none() && io::stderr().is_terminal() && getpgrp() == getpid() {
         if !cluster.is_from_init()
             && let Err(error) = cluster.json::<IgnoredAny>("/version").await
             && error.is_temporary()
@@ -94,14 +102,15 @@ async fn own_teams(cluster: &Cluster) -> Result<Vec<String>, ClusterError> {
         }
         return cluster.own_teams().await;
     }
+    let timeout = max_outage.unwrap_or(START_TIMEOUT);
     let (start, mut has_warned) = (Instant::now(), false);
     loop {
         match cluster.own_teams().await {
-            Err(error) if error.is_temporary() && start.elapsed() < START_TIMEOUT => {
+            Err(error) if error.is_temporary() && start.elapsed() < timeout => {
                 if !std::mem::replace(&mut has_warned, true) {
                     program::caution(&format!(
                         "trying again for {} s: {error}",
-                        START_TIMEOUT.as_secs()
+                        timeout.as_secs()
                     ));
                 }
                 sleep(RETRY_DELAY).await

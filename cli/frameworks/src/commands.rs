@@ -1,7 +1,8 @@
 //! The [`Plan`] of `mesos run`. The engine decides; `options` reads what the user wants, and `doubts` warns of it.
 
-mod doubts;
+pub(crate) mod doubts;
 mod help;
+mod list_file;
 mod options;
 #[cfg(test)]
 mod tests;

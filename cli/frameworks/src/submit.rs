@@ -17,11 +17,12 @@ use scheduler_batch::api::{
 use scheduler_batch::commands::Hints;
 use scheduler_batch::definition::{CommandList, Script, Settings};
 use scheduler_client::uploads::{self, Archive};
-use scheduler_client::{Scheduler, SchedulerError};
+use scheduler_client::{RETRY_DELAY, Scheduler, SchedulerError};
 use scheduler_core::Name;
+use tokio::time::{Instant, sleep};
 
 use crate::collect::Pattern;
-use crate::commands::{read_list, read_settings};
+use crate::commands::{doubts, read_list, read_settings};
 use crate::flags::{Common, duration};
 use crate::program::caution;
 use crate::shell;
@@ -90,7 +91,8 @@ pub(crate) async fn submit(
         unreachable_timeout: common.settings.unreachable_timeout,
         keep: keep(flags)?,
     };
-    let name = send(scheduler, &submission).await?.name;
+    let max_outage = duration(flags, "max_outage")?.unwrap_or_default();
+    let name = send(scheduler, &submission, max_outage).await?.name;
     let text = if flags.get("script")? {
         let group = team.map(|it| format!("{it}/")).unwrap_or_default();
         name.as_str().trim_start_matches(&group).to_owned()
@@ -114,6 +116,7 @@ pub(crate) async fn submit(
 async fn send(
     scheduler: &Scheduler<'_>,
     submission: &Submission,
+    max_outage: Duration,
 ) -> Result<BatchStatus, Box<dyn Error>> {
     let body = serde_json::to_vec(submission)?;
     if body.len() > MAX_LIST_BYTES {
@@ -122,7 +125,9 @@ async fn send(
             format!("The list of a detached batch has up to {megabytes} MB: split it").into(),
         );
     }
+    let start = Instant::now();
     let mut sends = 1;
+    let mut has_warned = false;
     loop {
         match scheduler
             .call(Method::POST, "batches", body.clone().into())
@@ -134,6 +139,12 @@ async fn send(
                     status: 500 | 502, ..
                 },
             ) if sends < MAX_SENDS => sends += 1,
+            Err(error) if error.is_temporary() && start.elapsed() < max_outage => {
+                if !std::mem::replace(&mut has_warned, true) {
+                    caution(&format!("trying again because of --max-outage: {error}"));
+                }
+                sleep(RETRY_DELAY).await;
+            }
             result => return Ok(result?),
         }
     }
@@ -213,6 +224,7 @@ fn read_script(flags: &Flags, settings: &mut Settings) -> Result<CommandList, Bo
             "'{line:.60}' and other #SBATCH lines have no effect. Give flags such as --cpus, --mem, --timeout and --array"
         ));
     }
+    doubts::about_submitted(&text, settings).for_each(|doubt| caution(&doubt));
     let name = Path::new(path).file_name().unwrap_or_default();
     let name = name.to_string_lossy().into_owned();
     settings.script = Some(Script { name, text });
@@ -274,7 +286,7 @@ mod tests {
     /// A new flag must take effect in the scheduler, or be reported.
     #[test]
     fn each_flag_reaches_the_scheduler_or_is_reported() {
-        let effective = "array at_most attempts collect commands cpus detach each_line env file grace image keep master max_failures mem name \
+        let effective = "array at_most attempts collect commands cpus detach each_line env file grace image keep master max_failures max_outage mem name \
                          preemptible principal quiet resources role script secret share_executors shell timeout unreachable_timeout user workdir";
         let lists = REFUSED_FLAGS
             .iter()

@@ -164,12 +164,20 @@ impl<'a> Hosted<'a> {
         self.post(&action, Bytes::new()).await
     }
 
-    /// Runs the commands that are not done again. The scheduler answers 409 if there are none.
-    pub(crate) async fn retry(&mut self, resources: Option<&str>) -> Result<(), SchedulerError> {
+    /// Runs one command again, or else those that are not done. The scheduler answers 409 if there are none.
+    pub(crate) async fn retry(
+        &mut self,
+        command: Option<usize>,
+        resources: Option<&str>,
+    ) -> Result<(), SchedulerError> {
+        let command = command
+            .map(|number| format!("commands/{number}/"))
+            .unwrap_or_default();
         let query = resources
             .map(|it| format!("?resources={}", encode(it)))
             .unwrap_or_default();
-        self.post(&format!("retry{query}"), Bytes::new()).await
+        self.post(&format!("{command}retry{query}"), Bytes::new())
+            .await
     }
 
     /// Reports a collection, unless the user may only read.

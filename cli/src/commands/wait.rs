@@ -18,7 +18,7 @@ use crate::output::note;
 /// Waits for detached batches.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "The exit status is 0 if all are done. Otherwise it is that of the first failed command, or 1 if that has none."
+    after_help = "The exit status is 0 if all are done. Otherwise it is that of the first failed command, or 1 if that has none. A signal gives 128 and its number, so a kill for memory gives 137."
 )]
 pub(crate) struct Wait {
     /// An ID from `mesos submit`, a detached batch, or one of its commands, such as sim:2.

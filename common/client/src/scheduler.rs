@@ -82,6 +82,19 @@ pub enum SchedulerError {
     Unreadable(#[from] serde_json::Error),
 }
 
+impl SchedulerError {
+    /// Returns whether a failover or a restart can cause it.
+    pub fn is_temporary(&self) -> bool {
+        match self {
+            Self::Master(error) => error.is_temporary(),
+            Self::Refused { status, .. } => *status >= 500,
+            Self::Unauthenticated(_) => false,
+            // A new master lists the scheduler only after a while.
+            _ => true,
+        }
+    }
+}
+
 /// The body of an error.
 #[derive(Debug, Deserialize)]
 pub struct Refusal {

@@ -7,7 +7,7 @@
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::os::fd::{AsFd, OwnedFd};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, OnceLock, PoisonError};
 
 use rustix::fs::{Mode, OFlags, fchmod, fcntl_setfl};
 use rustix::io::{ioctl_fionread, read};
@@ -46,6 +46,7 @@ pub struct Log {
     file: File,
     /// The bytes that the file has refused since the last successful write. Locked during a copy, to keep the order.
     lost_bytes: Mutex<usize>,
+    first_errno: OnceLock<i32>,
 }
 
 impl Log {
@@ -54,7 +55,13 @@ impl Log {
         Self {
             file: file.into().into(),
             lost_bytes: Mutex::default(),
+            first_errno: OnceLock::new(),
         }
+    }
+
+    /// Returns the number of the first error by which output was lost.
+    pub fn errno(&self) -> Option<i32> {
+        self.first_errno.get().copied()
     }
 
     /// Appends what a [`log_pipe`] holds now, and no later output: a task that never stops writing must not hold up
@@ -92,11 +99,16 @@ impl Log {
         }
         while *lost_bytes == 0
             && !data.is_empty()
-            && let Ok(count @ 1..) = file.write(data)
+            && let Ok(count @ 1..) = file.write(data).inspect_err(|error| self.note(error))
         {
             data = data.get(count..).unwrap_or_default();
         }
         *lost_bytes = lost_bytes.saturating_add(data.len());
+    }
+
+    fn note(&self, error: &io::Error) {
+        self.first_errno
+            .get_or_init(|| error.raw_os_error().unwrap_or_default());
     }
 }
 
@@ -117,6 +129,7 @@ mod tests {
             writer.write_all(b"lost").unwrap();
             assert_eq!(log.copy_from(&reader).unwrap(), 4);
         }
+        assert_eq!(log.errno(), Some(rustix::io::Errno::NOSPC.raw_os_error()));
         let file = tempfile::NamedTempFile::new().unwrap();
         log.file = file.reopen().unwrap();
         writer.write_all(b"kept").unwrap();

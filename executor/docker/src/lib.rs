@@ -28,8 +28,9 @@ use engine::query_parameters::{
     StartContainerOptions, WaitContainerOptionsBuilder,
 };
 use engine::{Docker, Error, REQUEST_TIMEOUT, explain, is_missing};
+use extensions::results::has_result;
 use futures_util::StreamExt as _;
-use messages::v1::TaskInfo;
+use messages::v1::{TaskId, TaskInfo};
 use model::image_rules::ImageRules;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::watch;
@@ -137,6 +138,10 @@ impl Machine for Container {
         tokio::spawn(Arc::clone(&self.shared).signal(signal));
     }
 
+    fn note_success(&self, task: &TaskId) {
+        executor::successes::note(task);
+    }
+
     fn probe(&mut self, probe: &Probe) -> Pending<ProbeResult> {
         let Some(details) = self.shared.started.get() else {
             return Box::pin(async { Err("the container does not run".to_owned()) });
@@ -224,21 +229,24 @@ impl Shared {
         });
         Ok(Running {
             started: status::details(task, found, &described.variables.secrets),
-            exit: Box::pin(self.exit(output, status)),
+            exit: Box::pin(self.exit(output, status, has_result(task.labels.as_ref()))),
         })
     }
 
-    /// Copies the container's output until it ends.
+    /// Copies the container's output until it ends. If that output is a result, the first loss ends the task.
     async fn exit(
         self: Arc<Self>,
         output: AttachContainerResults,
         status: JoinHandle<Option<i64>>,
+        is_result: bool,
     ) -> Result<Exit, String> {
         let Some(Details { engine, .. }) = self.started.get() else {
             return Err("it has not started".to_owned());
         };
         let name = self.name();
-        copy(output).await;
+        if let Err(lost) = copy(output, is_result).await {
+            return Ok(lost);
+        }
         let mut status = status.await.ok().flatten();
         let mut outage = None;
         loop {
@@ -254,11 +262,15 @@ impl Shared {
                     let waiting = wait(engine.clone(), name.to_owned(), "not-running");
                     let copying = async {
                         let config = found.config.unwrap_or_default();
-                        if let Ok(output) = attach(engine, name, &config).await {
-                            copy(output).await;
+                        match attach(engine, name, &config).await {
+                            Ok(output) => copy(output, is_result).await,
+                            Err(_) => Ok(()),
                         }
                     };
-                    (status, ()) = tokio::join!(waiting, copying);
+                    match tokio::try_join!(async { Ok(waiting.await) }, copying) {
+                        Ok((ended, ())) => status = ended,
+                        Err(lost) => return Ok(lost),
+                    }
                 }
                 (Ok(found), None) => {
                     let status = found.state.as_ref().and_then(|state| state.exit_code);
@@ -378,8 +390,8 @@ async fn first_status(engine: &Docker, found: &ContainerInspectResponse) -> Opti
     event.actor?.attributes?.get("exitCode")?.parse().ok()
 }
 
-/// Copies output to that of this process, which goes to the sandbox.
-async fn copy(attached: AttachContainerResults) {
+/// Copies output to that of this process, which goes to the sandbox. Fails only if a result can't be written.
+async fn copy(attached: AttachContainerResults, is_result: bool) -> Result<(), Exit> {
     let mut output = attached.output;
     while let Some(Ok(part)) = output.next().await {
         let written = match &part {
@@ -389,9 +401,14 @@ async fn copy(attached: AttachContainerResults) {
                 .and_then(|()| io::stdout().flush()),
         };
         if let Err(error) = written {
+            if is_result {
+                let errno = error.raw_os_error().unwrap_or_default();
+                return Err(Exit::OutputLost { errno });
+            }
             warn!(%error, "cannot write the task's output");
         }
     }
+    Ok(())
 }
 
 async fn inspect(engine: &Docker, name: &str) -> Result<ContainerInspectResponse, Error> {

@@ -76,7 +76,14 @@ impl Server {
             is_ipv6: self.address.is_ipv6(),
             path: path.to_owned(),
         };
-        runtime::run(run(&Probe { target, timeout }, None))
+        runtime::run(run(
+            &Probe {
+                target,
+                timeout,
+                address: None,
+            },
+            None,
+        ))
     }
 
     fn curl(&self, path: &str) -> Option<u16> {
@@ -328,6 +335,7 @@ fn redirects_lead_to_other_ports_schemes_and_protocols() {
 #[tokio::test]
 async fn a_port_is_reached_at_any_loopback_address() {
     let tcp = |port, is_ipv6| Probe {
+        address: None,
         target: Target::Tcp { port, is_ipv6 },
         timeout: TIMEOUT,
     };
@@ -339,4 +347,29 @@ async fn a_port_is_reached_at_any_loopback_address() {
     // Nobody can listen on port 0.
     let error = run(&tcp(0, true), None).await.unwrap_err();
     assert!(error.contains("cannot connect to [::1]:0"), "{error}");
+}
+
+#[test]
+fn the_check_of_a_published_port_passes_only_where_the_proxy_dials() {
+    for (bound, is_reachable) in [("127.0.0.1", false), ("127.0.0.2", true), ("0.0.0.0", true)] {
+        let listener = std::net::TcpListener::bind((bound, 0)).unwrap();
+        let port = listener.local_addr().unwrap().port();
+        let probe = Probe {
+            target: Target::Tcp {
+                port,
+                is_ipv6: false,
+            },
+            timeout: Duration::from_secs(60),
+            address: Some(extensions::task::CheckAddress::Agent(
+                "127.0.0.2".to_owned(),
+            )),
+        };
+        match runtime::run(run(&probe, None)) {
+            Ok(_) => assert!(is_reachable, "{bound}"),
+            Err(error) => assert!(
+                !is_reachable && error.contains("listens only on 127.0.0.1"),
+                "{error}"
+            ),
+        }
+    }
 }

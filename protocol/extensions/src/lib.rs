@@ -6,14 +6,15 @@
 //! | module | from | carries |
 //! | --- | --- | --- |
 //! | [`image_settings`] | the scheduler | the options of a container for which `ContainerInfo` has no field |
-//! | [`task`] | the scheduler | the order of a shutdown, and the mark of a one-off task |
+//! | [`task`] | the scheduler | the order of a shutdown, the mark of a one-off task, and the address of a health check |
+//! | [`ends`] | an agent or executor | the exit status of a task, the limit that it has run into, and the fate of its executor |
 //! | [`images`] | both | the digest and the declarations of an image, and the end of a container's files |
 //! | [`declarations`] | an executor | the `VOLUME` and `EXPOSE` of a running task's image |
 //! | [`session`] | `mesos exec` | a user of the image |
 //! | [`launches`] | both | the revision of the scheduler's state, and the latest runs of its jobs |
 //! | [`networks`] | both | the lists of the groups' private networks |
 //! | [`descriptions`] | both | the owner and the generation of each copy of a volume |
-//! | [`results`] | both | the sandboxes that agents keep for detached batches |
+//! | [`results`] | both | the results of batches, and the sandboxes that agents keep for detached ones |
 //! | [`disk`] | neither | the size of the reserve, on which both must agree |
 //! | [`hosted`] | the scheduler | the request that the master confine a team's batches, and their owners |
 //! | [`team_usage`] | both, and the master | what each team holds, and its limits |
@@ -23,6 +24,7 @@
 pub mod declarations;
 pub mod descriptions;
 pub mod disk;
+pub mod ends;
 pub mod exchange;
 pub mod hosted;
 pub mod image_settings;

@@ -1,7 +1,10 @@
-//! The results of detached batches, which agents keep in the sandboxes of their commands.
+//! The results of batches, which are in the sandboxes of their commands.
 //!
-//! A task with a [`Mark`] asks its agent to keep its sandbox. The scheduler then sends a [`Review`] from time to time,
-//! and a new leader sends a [`Survey`]. It repeats each request until it has the answer.
+//! The output of a task that [has a result](has_result) is never rotated, and its agent syncs the disk before it reports
+//! the task's success.
+//!
+//! A detached batch's [`Mark`] also asks the agent to keep the sandbox. The scheduler then sends a [`Review`] from time to
+//! time, and a new leader sends a [`Survey`]. It repeats each request until it has the answer.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -12,6 +15,8 @@ use messages::v1::{Labels, TaskStatus};
 use model::{AgentId, ExecutorId, FrameworkId, TaskId};
 use serde::{Deserialize, Serialize};
 
+use crate::ends::Details;
+
 /// The name of the agent's actor that takes [`Review`] and [`Survey`].
 pub const ACTOR: &str = "results";
 
@@ -20,6 +25,13 @@ pub const LABEL: &str = "mesos.result";
 
 /// The key of the label with the [`BatchId`] of a shared executor's tasks.
 pub const BATCH_LABEL: &str = "mesos.result.batch";
+
+/// The key of the label of a batch's command, and of the executor that such commands share.
+const COMMAND_LABEL: &str = "mesos.has_result";
+
+/// The file in an executor's sandbox in which it notes each success before it reports it. The agent reads the file if
+/// the container ends first. A line has the ID of the machine's boot, a space and a task's ID.
+pub const SUCCESSES_FILE: &str = ".mesos-successes-v1";
 
 /// Maximum number of tasks in one [`Found`].
 pub const MAX_FOUND_TASKS: usize = 5_000;
@@ -56,6 +68,9 @@ pub struct Review {
 pub struct Holdings {
     /// All of that scheduler's batches that it knows, each with the executors whose sandboxes it had to remove.
     pub batches: BTreeMap<BatchId, BTreeSet<ExecutorId>>,
+    /// The IDs under which it has made the sandboxes of these batches. Empty up to release 1.14.
+    #[serde(default)]
+    pub agent_ids: BTreeSet<AgentId>,
 }
 
 /// A scheduler's request for the tasks that its state may not know, or not know to have ended.
@@ -103,6 +118,8 @@ pub struct End {
     reason: Option<i32>,
     message: Option<String>,
     timestamp: Option<f64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    details: Option<Details>,
 }
 
 runtime_core::message!(
@@ -111,6 +128,16 @@ runtime_core::message!(
     Survey = "mesos.results.v1.Survey",
     Found = "mesos.results.v1.Found",
 );
+
+/// Marks a task as the command of a batch.
+pub fn mark_command(labels: &mut Option<Labels>) {
+    crate::add(labels, COMMAND_LABEL, "true".to_owned());
+}
+
+/// Returns whether a task is the command of a batch. A scheduler of release 1.14 sends only the [`Mark`].
+pub fn has_result(labels: Option<&Labels>) -> bool {
+    crate::find(labels, COMMAND_LABEL).is_some() || crate::find(labels, LABEL).is_some()
+}
 
 impl Mark {
     /// Adds it to a task's labels.
@@ -138,12 +165,16 @@ impl End {
             reason: status.reason,
             message: status.message.as_ref().map(shorten),
             timestamp: status.timestamp,
+            details: Details::of(status.labels.as_ref()),
         }
     }
 
     /// Returns the terminal status, without any IDs.
     pub fn status(&self) -> TaskStatus {
+        let mut labels = None;
+        self.details.unwrap_or_default().add_to(&mut labels);
         TaskStatus {
+            labels,
             state: self.state,
             source: self.source,
             reason: self.reason,

@@ -4,6 +4,7 @@ use messages::v1::Labels;
 
 const STOP_BEFORE_LABEL: &str = "mesos.stop_before";
 const ONE_OFF_LABEL: &str = "mesos.one_off";
+const CHECK_ADDRESS_LABEL: &str = "mesos.check_address";
 
 /// Maximum number of tasks that one names for a shutdown.
 const MAX_STOP_BEFORE: usize = 64;
@@ -13,6 +14,34 @@ pub const EXECUTOR_IN_IMAGE: &str = "/.mesos/mesos-executor";
 
 /// The argument with which that program only waits to be killed. A one-off task runs it, since its image may have no `sleep`.
 pub const IDLE_ARGUMENT: &str = "idle";
+
+/// The address at which a task must pass its health check, since the proxy dials it. Otherwise any address will do.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum CheckAddress {
+    /// This address or name of the agent, for a task in the host's network.
+    Agent(String),
+    /// An address of the container's own network other than loopback.
+    Container,
+}
+
+impl CheckAddress {
+    /// Adds it to a task's labels.
+    pub fn add_to(self, labels: &mut Option<Labels>) {
+        let host = match self {
+            Self::Agent(host) => host,
+            Self::Container => String::new(),
+        };
+        crate::add(labels, CHECK_ADDRESS_LABEL, host);
+    }
+
+    /// Reads it from a task's labels.
+    pub fn of(labels: Option<&Labels>) -> Option<Self> {
+        Some(match crate::find(labels, CHECK_ADDRESS_LABEL)? {
+            "" => Self::Container,
+            host => Self::Agent(host.to_owned()),
+        })
+    }
+}
 
 /// Names the tasks of the same framework that a task depends on. At its machine's shutdown, it stops before them.
 pub fn mark_stop_before(labels: &mut Option<Labels>, task_names: impl Iterator<Item = String>) {

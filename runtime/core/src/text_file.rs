@@ -71,9 +71,13 @@ impl TextFile {
         // A file that was converted twice has both of the first two.
         let text = text.replace("\r\r\n", "\n").replace("\r\n", "\n");
         // Files that were joined have a mark at the start of each part.
-        let lines = text.split(['\n', '\r']);
-        let lines = lines.map(|line| line.trim_start_matches(BYTE_ORDER_MARK));
-        Self(lines.collect::<Vec<_>>().join("\n"))
+        let mut joined = String::with_capacity(text.len() + 1);
+        for line in text.split(['\n', '\r']) {
+            joined.push_str(line.trim_start_matches(BYTE_ORDER_MARK));
+            joined.push('\n');
+        }
+        joined.pop();
+        Self(joined)
     }
 
     /// Returns the whole text, for a secret that may contain any character.

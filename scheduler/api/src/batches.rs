@@ -146,19 +146,24 @@ fn parse(call: &Call<'_>, path: &[&str]) -> Result<host::Request, Error> {
             None if call.flag("waiting", false)? => Cancellation::Waiting,
             None => Cancellation::All,
         }),
-        ("POST", ["retry"]) => {
-            let needs = call.parameter::<String>("resources")?.map(Needs::try_from);
-            BatchRequest::Retry(
-                needs
-                    .transpose()
-                    .map_err(|reason| Error::new(400, reason))?,
-            )
+        ("POST", ["retry"]) => retry(call, None)?,
+        ("POST", ["commands", number, "retry"]) => {
+            let invalid = |_| Error::new(400, "A command has a number, from 1");
+            retry(call, Some(number.parse().map_err(invalid)?))?
         }
         ("POST", ["collected"]) => BatchRequest::Collected(json(call)?),
         _ => return Err(call.unsupported()),
     };
     let id = id.parse().map_err(|reason: &str| Error::new(400, reason))?;
     Ok(host::Request::Batch(id, request))
+}
+
+fn retry(call: &Call<'_>, command: Option<usize>) -> Result<BatchRequest, Error> {
+    let needs = call.parameter::<String>("resources")?.map(Needs::try_from);
+    let needs = needs
+        .transpose()
+        .map_err(|reason| Error::new(400, reason))?;
+    Ok(BatchRequest::Retry { needs, command })
 }
 
 fn submission(call: &Call<'_>) -> Result<Submission, Error> {

@@ -11,6 +11,7 @@
 //! | `GET batches/ID/results?after=CURSOR` | [`Results`] |
 //! | `POST batches/ID/cancel`, `?waiting=true` or `?command=7` | the [`BatchStatus`]. See [`Cancellation`] |
 //! | `POST batches/ID/retry?resources=cpus:1;mem:64` | the [`BatchStatus`]. All commands that are not done run again |
+//! | `POST batches/ID/commands/7/retry?resources=…` | the [`BatchStatus`]. That command runs again, even if it is done |
 //! | `POST batches/ID/collected`, with a [`Collected`] | the [`BatchStatus`] |
 //! | `DELETE batches/ID` | 204. Its commands are killed |
 
@@ -94,7 +95,7 @@ pub enum Cancellation {
 pub struct Collected {
     /// Whether the batch had ended, and the client has all its results. If not, it no longer counts as collected.
     pub is_complete: bool,
-    /// The IDs of the tasks whose agents say that their sandboxes are removed. Their commands are then lost.
+    /// The IDs of the tasks whose agents lack all or a part of their results. Their commands are then lost.
     pub missing: BTreeSet<String>,
 }
 
@@ -112,7 +113,7 @@ pub enum State {
     Failed,
     /// It won't run, since a user or `--max-failures` has stopped its batch.
     Cancelled,
-    /// It has succeeded, but its sandbox is removed or its agent is away, and the batch is not collected.
+    /// It has succeeded, but its result is missing or its agent is away, and the batch is not collected.
     Lost,
 }
 
@@ -240,7 +241,7 @@ pub struct CommandStatus {
     pub command: String,
     /// Its state.
     pub state: State,
-    /// The exit status of its last attempt, if it has a result with one.
+    /// The exit status of its last attempt, if it has a result with one. A signal gives 128 and its number.
     pub exit_code: Option<u8>,
     /// The reason of its failure, as its agent has worded it.
     pub reason: Option<String>,
@@ -437,6 +438,7 @@ impl CommandStatus {
             repeats: self.repeats,
             command: self.command.clone(),
             message: self.reason.clone().unwrap_or_default(),
+            exit_code: self.exit_code,
             run: self.run.clone(),
         }
     }

@@ -8,11 +8,10 @@ use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Read as _};
 use std::path::Path;
 
+use extensions::ends::{Details, Exit};
 use jiff::Timestamp;
 use messages::v1::{AgentId, ExecutorId, FrameworkId, Task, TaskId, TaskState, TaskStatus};
 use serde::{Deserialize, Serialize};
-
-use crate::ended::exit_status;
 
 /// The start of a log of any version.
 pub const MARK: &str = "# mesos run, log format ";
@@ -37,6 +36,7 @@ pub struct Record {
     pub(crate) command: String,
     /// The reason of a failure.
     pub(crate) message: String,
+    pub(crate) exit_code: Option<u8>,
     /// `None` if the task was lost, or an earlier release has run it.
     pub(crate) run: Option<LastRun>,
 }
@@ -146,7 +146,14 @@ impl Record {
             false => TaskState::TaskFailed,
         };
         let task_id = TaskId { value: run.task };
+        let mut labels = None;
+        let details = Details {
+            exit: self.exit_code.map(Exit::Status),
+            ..Details::default()
+        };
+        details.add_to(&mut labels);
         let status = TaskStatus {
+            labels,
             task_id: task_id.clone(),
             state: state.into(),
             message: Some(self.message.clone()),
@@ -179,11 +186,8 @@ impl Record {
     }
 
     /// Returns the exit status, if the command has one.
-    pub fn exit(&self) -> Option<u8> {
-        match self.finished {
-            true => Some(0),
-            false => exit_status(&self.message),
-        }
+    pub const fn exit(&self) -> Option<u8> {
+        self.exit_code
     }
 
     fn parse(line: &str) -> Option<Self> {
@@ -191,7 +195,7 @@ impl Record {
         let [
             name,
             result,
-            _,
+            exit_code,
             host,
             start,
             seconds,
@@ -220,6 +224,7 @@ impl Record {
             repeats: repeats.parse().ok()?,
             command: command.to_owned(),
             message: given(message).unwrap_or_default(),
+            exit_code: exit_code.parse().ok(),
             run: run(),
         })
     }

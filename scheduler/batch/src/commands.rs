@@ -392,7 +392,7 @@ impl Commands {
             if details.is_preempted {
                 lost_millis = Some(job.count_preemption());
             } else if !details.lacks_space {
-                job.charge(&end, cause, attempts);
+                job.charge(&end, cause, details.exit_code, attempts);
             }
         });
         if let Some(millis) = lost_millis {
@@ -424,10 +424,8 @@ impl Commands {
 
     /// Fails a command that has no task and no result.
     pub(crate) fn fail(&mut self, index: usize, message: &str) {
-        let (finished, message) = (false, message.to_owned());
-        self.settle(&self.name(index), |job| {
-            job.result = Some(JobResult { finished, message })
-        });
+        let result = JobResult::without_run(message.to_owned());
+        self.settle(&self.name(index), |job| job.result = Some(result));
     }
 
     /// Changes a command without a result. Then counts the result that it has got, or else queues it.

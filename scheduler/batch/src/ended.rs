@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use messages::v1::task_status::{Reason, Source};
+use extensions::ends::{self, Details, LaunchStage, Limit, TaskEnd};
+use messages::v1::task_status::Reason;
 use messages::v1::{TaskState, TaskStatus};
 use model::claims::PREEMPTED_FOR_LABEL;
+use model::task_state::TaskStateExt as _;
 use serde::{Deserialize, Serialize};
 
 /// Maximum time to wait for an agent's update after an [end without details](is_end_without_details).
@@ -50,6 +52,9 @@ pub(crate) enum Cause {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Circumstances {
     pub(crate) cause: Cause,
+    /// The exit code of a command that has failed, as a shell would report it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) exit_code: Option<u8>,
     /// Whether it was killed at its time limit, which the message does not say.
     #[serde(default)]
     pub(crate) is_out_of_time: bool,
@@ -104,6 +109,7 @@ impl Circumstances {
     pub const fn unknown(end: &Ended) -> Self {
         Self {
             cause: end.cause(),
+            exit_code: None,
             is_out_of_time: false,
             is_preempted: false,
             preempted_for: None,
@@ -121,15 +127,26 @@ impl Circumstances {
         let time = status.timestamp.map(Duration::try_from_secs_f64);
         let mut labels = status.labels.iter().flat_map(|it| &it.labels);
         let claimant = labels.rfind(|it| it.key == PREEMPTED_FOR_LABEL);
+        let facts = TaskEnd::of(status);
         Self {
-            cause: foreign_cause(status).unwrap_or(end.cause()),
-            is_out_of_time: status.reason() == Reason::MaxCompletionTimeReached,
-            is_preempted: status.state() == TaskState::TaskKilled
-                && status.reason() == Reason::ContainerPreempted,
+            cause: match facts.cause {
+                ends::Cause::Launch => Cause::Launch,
+                ends::Cause::Executor => Cause::Executor,
+                ends::Cause::Exit
+                | ends::Cause::Kill
+                | ends::Cause::Limit
+                | ends::Cause::Invalid => Cause::Command,
+                ends::Cause::Untold if *end == Ended::Finished => Cause::Command,
+                // The agent's own update is lost, and may have told of a preemption, a drain or a dead container.
+                ends::Cause::Untold | ends::Cause::Preemption | ends::Cause::Cluster => {
+                    Cause::Cluster
+                }
+            },
+            exit_code: facts.details.failure_code(),
+            is_out_of_time: facts.details.limit == Some(Limit::Time),
+            is_preempted: facts.cause == ends::Cause::Preemption,
             preempted_for: claimant.and_then(|it| it.value.clone()),
-            // A status has no code for it, so agents use the system's words.
-            lacks_space: status.reason() == Reason::ContainerLaunchFailed
-                && status.message().contains("No space left on device"),
+            lacks_space: facts.stage == LaunchStage::DiskFull,
             is_over_limit: status.reason() == Reason::TaskUnauthorized
                 && matches!(end, Ended::Lost { .. }),
             framework: framework.to_owned(),
@@ -142,53 +159,12 @@ impl Circumstances {
 /// Returns whether a status is the master's summary of an end that an agent has reported. The agent repeats its own
 /// update, which tells the cause and the sandbox.
 pub fn is_end_without_details(status: &TaskStatus) -> bool {
-    use TaskState::{TaskFailed, TaskFinished, TaskKilled};
-    matches!(
-        status.reason(),
-        Reason::Reconciliation | Reason::AgentReregistered
-    ) && matches!(status.state(), TaskFinished | TaskFailed | TaskKilled)
+    status.state().is_terminal() && TaskEnd::of(status).cause == ends::Cause::Untold
 }
 
-/// Returns the cause of an end, if its reason names another than the command.
-fn foreign_cause(status: &TaskStatus) -> Option<Cause> {
-    let reason = Reason::try_from(status.reason?).ok()?;
-    match (status.state(), reason) {
-        (TaskState::TaskFinished | TaskState::TaskError, _) => None,
-        (
-            _,
-            Reason::ContainerLaunchFailed
-            | Reason::ContainerUpdateFailed
-            | Reason::ExecutorRegistrationTimeout
-            | Reason::GcError
-            | Reason::ResourcesUnknown,
-        ) => Some(Cause::Launch),
-        (
-            _,
-            Reason::AgentDraining
-            | Reason::AgentRestarted
-            | Reason::ContainerPreempted
-            | Reason::ExecutorReregistrationTimeout,
-        ) => Some(Cause::Cluster),
-        // The agent's own update is lost, and may have told of a preemption or a drain.
-        (TaskState::TaskKilled, Reason::Reconciliation | Reason::AgentReregistered) => {
-            Some(Cause::Cluster)
-        }
-        // The agent has enforced a user's kill.
-        (TaskState::TaskKilled, _) if status.source() == Source::Agent => None,
-        (
-            TaskState::TaskFailed | TaskState::TaskKilled,
-            Reason::ExecutorTerminated
-            | Reason::CommandExecutorFailed
-            | Reason::IoSwitchboardExited,
-        ) => Some(Cause::Executor),
-        _ => None,
-    }
-}
-
-/// Returns the exit status in an executor's message. A status has no field for it.
-pub(crate) fn exit_status(message: &str) -> Option<u8> {
-    let (_, status) = message.rsplit_once(" exited with status ")?;
-    status.split(',').next()?.parse().ok()
+/// Returns the stored exit code of a failure. Releases up to 1.14 have stored only the message.
+pub(crate) fn exit_code(stored: Option<u8>, message: &str) -> Option<u8> {
+    stored.or_else(|| Details::from_words(message).failure_code())
 }
 
 /// Stores a state as its name.

@@ -260,6 +260,7 @@ pub(crate) fn spec(config: &ProxyConfig, user: Option<&str>, state: &State) -> S
         delay: Duration::ZERO,
         max_failures: MAX_FAILURES,
         unhealthy_after: None,
+        dials_like_proxy: false,
     };
     let service = Service {
         count: Count::PerAgent,

@@ -201,7 +201,7 @@ fn as_successor(old: &Spec, new: &Spec) -> Spec {
     let mut new = new.clone();
     new.task.keep_service_ports(&old.task);
     new.task.keep_replacing(&old.task);
-    new.keep_image_rules(old);
+    new.keep_rules(old);
     if let (Kind::Service(new), Some(before)) = (&mut new.kind, old.service()) {
         // Earlier releases have stored other values for these two, which users can't set or notice.
         for (check, before) in new.health_checks.iter_mut().zip(&before.health_checks) {

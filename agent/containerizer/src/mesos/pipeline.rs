@@ -359,6 +359,7 @@ impl Pipeline {
             record.process = Some(process.id());
             record.is_launched = self.config.command.uris.is_empty() && outlives_agent(container);
             record.log_rotation = self.log_rotation;
+            record.has_result = self.config.has_result;
             record.rules = self.config.rules;
             record.runs_as_root = self.info.user.as_ref().is_none_or(|user| user.uid == 0);
             record.confinement = Confinement {

@@ -70,8 +70,11 @@ impl Shared {
         container.limitation.get().cloned().or(found)
     }
 
-    /// Keeps the logs of a container small. Never returns.
+    /// Keeps the logs of a container small, unless they are a result. Never returns.
     async fn rotate_logs(&self, container: &Arc<Container>) {
+        if container.record.get().has_result {
+            return std::future::pending().await;
+        }
         let (interval, rotation) = self.log_rotation(container);
         loop {
             sleep(interval).await;

@@ -165,6 +165,7 @@ impl Fixture {
             rules: Default::default(),
             image_user: None,
             image_settings: None,
+            has_result: false,
             task_data: Vec::new(),
             needs_personal_user: false,
             latest_link: Some(self.path("runs/latest")),

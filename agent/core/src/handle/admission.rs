@@ -1,5 +1,6 @@
 //! Validation of launch requests, and status updates for the tasks that are refused.
 
+use extensions::ends::Details;
 use messages::v1;
 use model::ids::{ExecutorId, FrameworkId, TaskId};
 use model::resources::Resources;
@@ -20,6 +21,7 @@ pub(crate) struct Refusal {
     kind: RefusalKind,
     reason: v1::task_status::Reason,
     message: String,
+    details: Details,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,7 +42,13 @@ impl Refusal {
             kind: RefusalKind::Dropped,
             reason,
             message: message.into(),
+            details: Details::default(),
         }
+    }
+
+    /// Adds the facts for which a status has no field.
+    pub(crate) fn with(self, details: Details) -> Self {
+        Self { details, ..self }
     }
 
     /// Creates a refusal that sets the tasks to `TASK_ERROR`.
@@ -49,6 +57,7 @@ impl Refusal {
             kind: RefusalKind::Error,
             reason,
             message: message.into(),
+            details: Details::default(),
         }
     }
 }
@@ -60,6 +69,7 @@ impl From<Unsupported> for Refusal {
             kind: RefusalKind::Failed,
             reason: v1::task_status::Reason::ContainerLaunchFailed,
             message: format!("Failed to launch container: {unsupported}"),
+            details: Details::default(),
         }
     }
 }
@@ -172,7 +182,8 @@ impl Agent {
                 refusal.reason,
                 refusal.message.clone(),
                 Some(executor_id.clone()),
-            );
+            )
+            .with(refusal.details);
             let update = self.make_update(turn, framework_id, &task_id, new);
             self.state.counters.valid_status_updates += 1;
             self.stream_update(turn, update);

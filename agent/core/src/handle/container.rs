@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
+use extensions::ends::{Details, ExecutorFate, Limit};
 use messages::v1;
 use model::executor_words::EXECUTOR_TERMINATED;
 use model::ids::{ContainerId, ExecutorId, FrameworkId};
 
 use crate::agent::Agent;
 use crate::effect::Effect;
+use crate::handle::disk_space::is_evicted;
 use crate::handle::status::NewStatus;
 use crate::input::Termination;
 use crate::state::{
@@ -101,16 +103,20 @@ impl Agent {
         container_id: &ContainerId,
         termination: Option<&Termination>,
     ) {
-        let Some((framework_id, executor_id)) = self.containers.remove(container_id) else {
+        let Some((framework_id, executor_id)) = self.owner_of(container_id) else {
             return;
         };
+        self.take_early_updates(turn, &framework_id, &executor_id);
+        if self.hold_exit(container_id, termination) {
+            return;
+        }
+        self.containers.remove(container_id);
         let status = termination.and_then(|termination| termination.status);
         tracing::info!(executor = %executor_id, framework = %framework_id, ?status, "Executor ended");
         if status.is_some() {
             self.suspect_key(&framework_id, &executor_id);
         }
         self.kill_nested_in(turn, container_id);
-        self.take_early_updates(turn, &framework_id, &executor_id);
         self.disconnect_executor(turn, &framework_id, &executor_id);
         let Some(framework) = self.framework(&framework_id) else {
             return;
@@ -272,6 +278,7 @@ struct Verdict {
     reason: v1::task_status::Reason,
     message: String,
     limited_resources: Vec<v1::Resource>,
+    details: Details,
 }
 
 impl Verdict {
@@ -281,7 +288,17 @@ impl Verdict {
         let mut messages: Vec<&str> = Vec::new();
         messages.extend(pending.map(|pending| pending.message.as_str()));
         messages.extend(termination.and_then(|termination| termination.message.as_deref()));
+        let limit = if is_evicted(executor) {
+            Some(Limit::AgentDisk)
+        } else {
+            // The helpers of a launch are other programs, and report a full disk in the system's words.
+            pending.and_then(|pending| Details::from_words(&pending.message).limit)
+        };
         Self {
+            details: Details {
+                limit,
+                ..Details::of_executor(ExecutorFate::Gone)
+            },
             state: termination
                 .and_then(|termination| termination.state)
                 .or_else(|| pending.map(|pending| pending.state))
@@ -307,6 +324,7 @@ impl Verdict {
             message: self.message.clone(),
             executor_id: Some(executor_id.clone()),
             limited_resources: self.limited_resources.clone(),
+            details: self.details,
         }
     }
 }

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use extensions::ends::{Details, Limit};
 use extensions::task::is_one_off;
 use messages::v1::task_status::Reason;
 use messages::v1::{TaskInfo, TaskState};
@@ -211,9 +212,10 @@ impl Agent {
         if !self.state.has_disk_pressure || tasks.iter().all(|it| is_one_off(it.labels.as_ref())) {
             return Ok(());
         }
-        // Schedulers know a full disk by the system's words for it.
+        // Schedulers up to release 1.14 know a full disk by the system's words for it.
         let message = format!("No space left on device: {}", self.shortage());
-        Err(Refusal::dropped(Reason::ContainerLaunchFailed, message))
+        Err(Refusal::dropped(Reason::ContainerLaunchFailed, message)
+            .with(Details::of_limit(Limit::AgentDisk)))
     }
 
     fn shortage(&self) -> String {
@@ -230,7 +232,7 @@ impl Agent {
     }
 }
 
-fn is_evicted(executor: &Executor) -> bool {
+pub(super) fn is_evicted(executor: &Executor) -> bool {
     let termination = executor.pending_termination.as_ref();
     termination.is_some_and(|it| it.reason == Reason::ContainerLimitationDisk)
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use extensions::ends::{Details, ExecutorFate};
 use messages::{internal, v1};
 use model::ids::{ContainerId, ExecutorId, FrameworkId, TaskId};
 use runtime_core::Pid;
@@ -59,7 +60,8 @@ impl Agent {
         let Some(executor) = framework.executor_of(task_id) else {
             let state = task::dropped_state(&framework.info);
             let reason = v1::task_status::Reason::ExecutorTerminated;
-            let new = NewStatus::new(state, reason, "Cannot find executor", None);
+            let new = NewStatus::new(state, reason, "Cannot find executor", None)
+                .with(Details::of_executor(ExecutorFate::MissedTask));
             self.agent_update(turn, framework_id, task_id, new);
             return;
         };

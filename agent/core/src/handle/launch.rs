@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use extensions::ends::{Details, ExecutorFate};
 use extensions::hosted;
 use imbl::{OrdMap, Vector};
 use messages::protocol::AgentToMaster;
@@ -447,9 +448,13 @@ fn needs_personal_user(id: &FrameworkId, framework_user: &str, tasks: &[v1::Task
 
 fn plan(executor: Option<&Executor>, launch: &PendingLaunch, framework_user: &str) -> Plan {
     use v1::task_status::Reason;
+    let gone = |message| {
+        Refusal::dropped(Reason::ExecutorTerminated, message)
+            .with(Details::of_executor(ExecutorFate::Gone))
+    };
     let Some(executor) = executor else {
         if launch.launch_executor == Some(false) && !launch.generated {
-            return Plan::Refuse(Refusal::dropped(Reason::ExecutorTerminated, NO_EXECUTOR));
+            return Plan::Refuse(gone(NO_EXECUTOR));
         }
         return Plan::Launch;
     };
@@ -460,8 +465,7 @@ fn plan(executor: Option<&Executor>, launch: &PendingLaunch, framework_user: &st
         ));
     }
     if launch.launch_executor == Some(true) {
-        return Plan::Replace(Refusal::dropped(
-            Reason::ExecutorTerminated,
+        return Plan::Replace(gone(
             "Master wants to launch executor, but one already exists",
         ));
     }
@@ -477,10 +481,7 @@ fn plan(executor: Option<&Executor>, launch: &PendingLaunch, framework_user: &st
             Reason::ExecutorTerminated,
             "Executor terminating",
         )),
-        ExecutorPhase::Terminated => Plan::Refuse(Refusal::dropped(
-            Reason::ExecutorTerminated,
-            EXECUTOR_TERMINATED,
-        )),
+        ExecutorPhase::Terminated => Plan::Refuse(gone(EXECUTOR_TERMINATED)),
     }
 }
 

@@ -31,5 +31,6 @@ pub(crate) mod sharing;
 mod shutdown;
 mod status;
 mod subscribe;
+pub(crate) mod successes;
 mod team_memory;
 pub(crate) mod volume_files;

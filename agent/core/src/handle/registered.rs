@@ -118,13 +118,12 @@ impl Agent {
                 turn,
                 &framework_id,
                 &task_id,
-                NewStatus {
+                NewStatus::new(
                     state,
-                    reason: v1::task_status::Reason::Reconciliation,
-                    message: "Reconciliation: task unknown to the agent".into(),
-                    executor_id: None,
-                    limited_resources: Vec::new(),
-                },
+                    v1::task_status::Reason::Reconciliation,
+                    "Reconciliation: task unknown to the agent",
+                    None,
+                ),
             );
             self.stream_update(turn, update);
         }

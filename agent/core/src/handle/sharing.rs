@@ -233,6 +233,7 @@ mod tests {
         let container = world.executor(&executor).container_id.clone();
         world.input(Input::ContainerVacated(container));
         world.update(&executor, task, TaskFinished, uuid(1));
+        world.input(Input::ResultsSynced(Ok(())));
         world.acknowledge(task, uuid(1));
     }
 

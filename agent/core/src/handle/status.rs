@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use extensions::ends::Details;
 use messages::{internal, v1};
 use model::ids::{ExecutorId, FrameworkId, TaskId};
 use model::task_state::TaskStateExt;
@@ -21,6 +22,7 @@ pub(crate) struct NewStatus {
     pub(crate) message: String,
     pub(crate) executor_id: Option<ExecutorId>,
     pub(crate) limited_resources: Vec<v1::Resource>,
+    pub(crate) details: Details,
 }
 
 impl NewStatus {
@@ -37,7 +39,13 @@ impl NewStatus {
             message: message.into(),
             executor_id,
             limited_resources: Vec::new(),
+            details: Details::default(),
         }
+    }
+
+    /// Adds the facts for which a status has no field.
+    pub(crate) fn with(self, details: Details) -> Self {
+        Self { details, ..self }
     }
 }
 
@@ -86,6 +94,7 @@ impl Agent {
             uuid: Some(uuid.into()),
             latest_state: None,
         };
+        new.details.add_to(&mut update.status.labels);
         self.explain_drain(framework, &mut update.status);
         self.explain_machine_shutdown(&mut update.status);
         update

@@ -107,6 +107,7 @@ struct Defaults {
     exposed_ports: Option<Value>,
     labels: Option<BTreeMap<String, String>>,
     healthcheck: Option<Value>,
+    shell: Option<Vec<String>>,
 }
 
 #[derive(Deserialize)]
@@ -235,7 +236,9 @@ impl ConfigFile {
             volumes: keys(defaults.volumes),
             exposed_ports: keys(defaults.exposed_ports),
             labels: defaults.labels.unwrap_or_default(),
-            health_check: defaults.healthcheck.as_ref().and_then(health_check::parse),
+            health_check: defaults
+                .healthcheck
+                .and_then(|check| health_check::parse(&check, &defaults.shell.unwrap_or_default())),
         };
         Ok(Image {
             id,

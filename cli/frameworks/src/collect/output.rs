@@ -10,6 +10,7 @@ use std::time::{Duration, SystemTime};
 use client::cluster::{Cluster, ClusterError, DownloadError};
 use futures_util::{StreamExt as _, stream};
 use messages::v1::Task;
+use thiserror::Error;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep};
 
@@ -52,8 +53,31 @@ pub struct Folder {
 pub struct Gap {
     /// The ID of the command's last task, unless that was lost.
     pub task: Option<String>,
-    /// Whether the agent says that it has removed the sandbox.
-    pub is_removed: bool,
+    /// Whether the agent has answered, and lacks all or a part of the result. Only another run can make it again.
+    pub is_lost: bool,
+}
+
+/// The reason why a copy has failed.
+#[derive(Debug, Error)]
+enum CopyError {
+    #[error(transparent)]
+    Download(#[from] DownloadError),
+    #[error("its {0} is missing")]
+    Missing(&'static str),
+    #[error(
+        "its agent has rotated its {0}, so the copy may lack a part. Agents from release 1.15 on keep all of it"
+    )]
+    Rotated(&'static str),
+}
+
+impl CopyError {
+    fn is_lost(&self) -> bool {
+        match self {
+            Self::Download(DownloadError::Cluster(error)) => error.is_missing_file(),
+            Self::Download(_) => false,
+            Self::Missing(_) | Self::Rotated(_) => true,
+        }
+    }
 }
 
 impl Folder {
@@ -128,7 +152,7 @@ impl Folder {
         if gaps.is_empty() {
             return Ok(());
         }
-        let may_succeed_later = gaps.values().any(|it| it.task.is_some() && !it.is_removed);
+        let may_succeed_later = gaps.values().any(|gap| gap.task.is_some() && !gap.is_lost);
         let advice = if may_succeed_later {
             format!(". {advice}")
         } else {
@@ -163,7 +187,7 @@ impl Folder {
                 self.warn(&format!("can't collect the output of {name}: {error}"));
                 let gap = Gap {
                     task: record.run().map(|it| it.task.clone()),
-                    is_removed: matches!(&error, DownloadError::Cluster(it) if it.is_removed()),
+                    is_lost: error.is_lost(),
                 };
                 gaps.borrow_mut().insert(name.to_owned(), gap);
             }
@@ -209,11 +233,10 @@ impl Folder {
         )
     }
 
-    async fn fetch(&self, record: &Record, cluster: &Cluster) -> Result<(), DownloadError> {
+    async fn fetch(&self, record: &Record, cluster: &Cluster) -> Result<(), CopyError> {
         let Some((task, run)) = record.task().zip(record.run()) else {
-            return Err(
-                io::Error::other("its task was lost, or an earlier release has run it").into(),
-            );
+            let error = io::Error::other("its task was lost, or an earlier release has run it");
+            return Err(DownloadError::from(error).into());
         };
         if self.has(record) {
             return Ok(());
@@ -223,10 +246,10 @@ impl Folder {
                 Err(DownloadError::Cluster(error)) if self.may_retry(&run.agent, &error) => {
                     sleep(RETRY_DELAY).await;
                 }
-                Err(error) => return Err(error),
-                Ok(()) => {
+                Err(error) => return Err(error.into()),
+                Ok(flaw) => {
                     self.outages.borrow_mut().remove(&run.agent);
-                    return Ok(());
+                    return flaw.map_or(Ok(()), Err);
                 }
             }
         }
@@ -244,13 +267,14 @@ impl Folder {
                 < OUTAGE_TIMEOUT
     }
 
+    /// Copies all that the agent has. Returns the flaw of a copy that is not whole.
     async fn copy(
         &self,
         record: &Record,
         task: &Task,
         ended: SystemTime,
         cluster: &Cluster,
-    ) -> Result<(), DownloadError> {
+    ) -> Result<Option<CopyError>, DownloadError> {
         // One request spares up to four, since most files are empty or missing.
         let sizes = match cluster.sandbox_sizes(task).await {
             // A command that never started may have no sandbox.
@@ -265,13 +289,15 @@ impl Folder {
         if !self.patterns.is_empty() {
             remove_folder(&self.copy_of(record.name(), RESULTS))?;
         }
-        let mut removed = Vec::new();
+        let mut flaw = None;
         for stream in STREAMS {
             let part = self.copy_of(record.name(), &format!("{stream}.part"));
             let mut file = File::create(&part)?;
             let mut is_found = record.exit().is_none();
-            // An agent keeps one older part of a long output.
-            for name in [format!("{stream}.1"), stream.to_owned()] {
+            // Apache's agents with logrotate, and ours up to release 1.14, rotate a long output.
+            let older_part = format!("{stream}.1");
+            let is_rotated = sizes.contains_key(&older_part);
+            for name in [older_part, stream.to_owned()] {
                 let copied = match sizes.get(&name) {
                     Some(0) => Ok(()),
                     None if sizes.len() < LONG_LISTING => continue,
@@ -284,25 +310,24 @@ impl Folder {
                     Err(error) => return Err(error).inspect_err(|_| drop(fs::remove_file(&part))),
                 }
             }
-            if is_found {
-                file.set_modified(ended)?;
-                fs::rename(&part, self.copy_of(record.name(), stream))?;
-            } else {
+            if !is_found {
                 fs::remove_file(&part)?;
-                removed.push(stream);
+                flaw = Some(CopyError::Missing(stream));
+                continue;
             }
+            // Only a whole copy gets the time by which `has` knows it.
+            if is_rotated {
+                flaw = Some(CopyError::Rotated(stream));
+            } else {
+                file.set_modified(ended)?;
+            }
+            fs::rename(&part, self.copy_of(record.name(), stream))?;
         }
         if !self.patterns.is_empty() {
             let sandbox = (!sizes.is_empty()).then_some(task);
             self.copy_results(record, sandbox, cluster).await?;
         }
-        match removed.is_empty() {
-            true => Ok(()),
-            false => {
-                let reason = format!("it has removed its {}", removed.join(" and "));
-                Err(io::Error::other(reason).into())
-            }
-        }
+        Ok(flaw)
     }
 
     /// Creates the folder with a command's results, which gets its name once it is complete. `task` is `None` without a sandbox.

@@ -41,7 +41,7 @@ impl Folder {
         let is_own = |line: &str| {
             line.split('\t')
                 .nth(1)
-                .is_none_or(|it| is_command_of(name, it))
+                .is_none_or(|command| is_command_of(name, command.trim_start_matches('\'')))
         };
         for line in lines.filter(|it| !is_own(it)) {
             writeln!(file, "{line}").map_err(|it| unwritable(self, &it))?;
@@ -62,14 +62,11 @@ impl Table<'_> {
     /// If the file can't be written.
     pub fn add(&mut self, command: &CommandStatus) -> Result<(), String> {
         let input = command.input.as_ref().unwrap_or(&command.command);
-        let input = input
-            .replace('\t', r"\t")
-            .replace('\n', r"\n")
-            .replace('\r', r"\r");
+        let input = cell(input);
         let exit_code = command.exit_code.map(|it| it.to_string());
-        let files = self.folder.main_copy(&command.name);
+        let files = self.folder.main_copy(&command.name).map(|name| cell(&name));
         let [exit_code, files] = [&exit_code, &files].map(|it| it.as_deref().unwrap_or(NONE));
-        let (number, name, state) = (command.number, &command.name, command.state.word());
+        let (number, name, state) = (command.number, cell(&command.name), command.state.word());
         writeln!(
             self.file,
             "{number}\t{name}\t{input}\t{state}\t{exit_code}\t{files}"
@@ -97,6 +94,23 @@ impl Drop for Table<'_> {
     }
 }
 
+/// Writes a text so that Python, R and spreadsheets read it as one cell, and as no formula.
+fn cell(text: &str) -> String {
+    let mut cell = text
+        .replace('\t', r"\t")
+        .replace('\n', r"\n")
+        .replace('\r', r"\r");
+    let start = cell.trim();
+    let is_number = start.parse::<f64>().is_ok_and(f64::is_finite);
+    if start.starts_with(['=', '+', '-', '@']) && !is_number && start != NONE {
+        cell.insert(0, '\'');
+    }
+    if cell.contains('"') {
+        cell = format!("\"{}\"", cell.replace('"', "\"\""));
+    }
+    cell
+}
+
 /// Returns whether a name such as `build-7` is that of a command of this batch.
 pub(super) fn is_command_of(batch: &str, command: &str) -> bool {
     let parts = command.rsplit_once('-');
@@ -108,4 +122,27 @@ fn unwritable(folder: &Folder, error: &io::Error) -> String {
         "Can't write '{}': {error}",
         folder.path.join(FILE).display()
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_quotes_and_formulas_change_a_cell() {
+        for ordinary in ["a b.txt", "it's #1", "-5", "+1.5e3", "-", "a=b", r"C:\new"] {
+            assert_eq!(cell(ordinary), ordinary);
+        }
+        for (text, written) in [
+            ("\"open", r#""""open""#),
+            ("5\" disk", r#""5"" disk""#),
+            ("=1+1", "'=1+1"),
+            (" @a", "' @a"),
+            ("-inf", "'-inf"),
+            ("=A(\"b\")", r#""'=A(""b"")""#),
+            ("a\tb", r"a\tb"),
+        ] {
+            assert_eq!(cell(text), written);
+        }
+    }
 }

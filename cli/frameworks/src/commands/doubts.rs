@@ -3,7 +3,8 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use scheduler_batch::template::PLACEHOLDER;
+use scheduler_batch::definition::{Settings, Variables};
+use scheduler_batch::template::{INPUT_VARIABLE, PLACEHOLDER};
 
 use crate::shell;
 
@@ -119,6 +120,48 @@ pub(super) fn about_script(script: &str, is_default_shell: bool) -> Option<Strin
     is_left_behind.then(|| text.to_owned())
 }
 
+/// Returns the warnings about a script of `mesos submit`.
+pub(crate) fn about_submitted(script: &str, settings: &Settings) -> impl Iterator<Item = String> {
+    let first_line = script.lines().next().unwrap_or_default();
+    let interpreter = first_line.strip_prefix("#!").and_then(|words| {
+        words
+            .split_whitespace()
+            .find(|word| !word.ends_with("/env"))
+    });
+    let shell = settings.shell.as_deref().or(interpreter);
+    let of_start = "the script has no #! line, so it runs in /bin/sh, which on Debian and Ubuntu is not bash. Begin it with #!/bin/bash, or give --shell";
+    let program = shell.unwrap_or("sh").rsplit('/').next().unwrap_or_default();
+    let of_syntax = about_script(script, program == "sh").filter(|_| program.ends_with("sh"));
+    [
+        shell.is_none().then(|| of_start.to_owned()),
+        of_syntax,
+        about_slurm(script, &settings.env),
+    ]
+    .into_iter()
+    .flatten()
+}
+
+/// Returns a warning if a script uses a variable of Slurm that neither it nor `--env` sets.
+pub(super) fn about_slurm(script: &str, env: &Variables) -> Option<String> {
+    let lines = script
+        .lines()
+        .filter(|line| !line.trim_start().starts_with('#'));
+    let is_in_name = |character: char| character.is_ascii_alphanumeric() || character == '_';
+    let mut words = lines.flat_map(|line| line.split(move |character| !is_in_name(character)));
+    let name = words.find(|word| {
+        word.starts_with("SLURM_")
+            && !env.0.contains_key(*word)
+            && !script.contains(&format!("{word}="))
+    })?;
+    let advice = match name {
+        "SLURM_ARRAY_TASK_ID" => format!("With --array, the number is in ${INPUT_VARIABLE}"),
+        _ => format!("Give --env={name}=VALUE"),
+    };
+    Some(format!(
+        "${name} is empty here, since this is not Slurm. {advice}"
+    ))
+}
+
 /// Returns whether the next word after this text names a program.
 fn begins_command(before: &str) -> bool {
     let last = before
@@ -188,6 +231,33 @@ mod tests {
             about_template("grep -E 'a{1}' ${1} {} | awk '{print}'"),
             None
         );
+    }
+
+    #[test]
+    fn a_submitted_script_gets_a_warning_for_each_doubt() {
+        for (script, expected) in [
+            ("echo a", &["no #! line"][..]),
+            ("[[ -e a ]]", &["no #! line", "always false"]),
+            ("#!/bin/sh\nsource a", &["reads nothing"]),
+            (
+                "#!/bin/bash\ncat ${SLURM_ARRAY_TASK_ID}.in",
+                &["$MESOS_COMMAND_INPUT"],
+            ),
+            (
+                "#!/usr/bin/env python3\nos.getenv('SLURM_JOB_ID') &",
+                &["--env=SLURM_JOB_ID="],
+            ),
+            (
+                "#!/usr/bin/env bash\n# $SLURM_JOB_ID\nSLURM_A=1; [[ $SLURM_A ]]",
+                &[],
+            ),
+        ] {
+            let found: Vec<_> = about_submitted(script, &Settings::default()).collect();
+            assert_eq!(found.len(), expected.len(), "{script}: {found:?}");
+            for (text, words) in found.iter().zip(expected) {
+                assert!(text.contains(words), "{text}");
+            }
+        }
     }
 
     #[test]

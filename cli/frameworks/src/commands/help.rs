@@ -15,7 +15,7 @@ Usage: mesos run [FLAGS] 'SHELL COMMAND'
 const GROUPS: [(&str, &str); 7] = [
     (
         "Many commands",
-        "commands each_line array at_most detach keep",
+        "commands each_line array at_most detach keep max_outage",
     ),
     ("Resources of each command", "cpus mem resources role"),
     ("Surroundings", "file env image workdir shell user"),
@@ -55,7 +55,7 @@ With --array, it runs once for each number, which it finds in $MESOS_COMMAND_INP
 ";
 
 const SUBMIT_FLAGS: &str = "cpus mem resources timeout attempts preemptible grace array at_most \
-                            workdir user env file collect image shell name keep role master";
+                            workdir user env file collect image shell name keep max_outage role master";
 
 const SUBMIT_TAIL: &str = "
 `mesos wait ID` ends with the script's exit status, and `mesos logs ID` prints its output.

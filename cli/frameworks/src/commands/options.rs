@@ -1,26 +1,24 @@
 //! The flags of `mesos run`, and the commands that they describe.
 
 use std::collections::BTreeMap;
+use std::env;
 use std::error::Error;
 use std::path::{self, Path, PathBuf};
 use std::time::Duration;
-use std::{env, io};
 
 use daemon::flags::{Flag, Flags, Secret};
-use daemon::text_file::{self, LineError, TextFile};
+use daemon::text_file::{LineError, TextFile};
 use nix::unistd::{Uid, User};
 use scheduler_batch::commands::Hints;
 use scheduler_batch::definition::{CommandList, Settings, Variables};
 use scheduler_batch::template::{INPUT_VARIABLE, PLACEHOLDER, Template, check_placeholders};
 use scheduler_core::spec::units::megabytes;
 
+use super::list_file::ListFile;
 use super::{Commands, doubts};
 use crate::flags::duration;
 use crate::program::caution;
 use crate::shell;
-
-/// Maximum size of a list. A longer file is refused before it is read.
-const MAX_FILE_BYTES: u64 = 256 << 20;
 
 /// Maximum size of a line of `--each-line`. Linux takes 128 kB for a variable with its name.
 const MAX_INPUT_BYTES: usize = 100_000;
@@ -64,6 +62,11 @@ pub(super) const FLAGS: &[Flag] = &[
         "keep",
         "Time for which a detached batch and its results are kept after its end. By\n\
          default 7d.",
+    ),
+    Flag::text(
+        "max_outage",
+        "Time for which a detached batch is submitted again while the cluster doesn't\n\
+         answer, such as 1h.",
     ),
     Flag::bool(
         "script",
@@ -262,7 +265,8 @@ pub(crate) fn read_list(
             return Err(USAGE.into());
         }
         let on_doubt = |doubt| caution(&format!("'{}': {doubt}", path.display()));
-        let commands = read(&path, copy, |file| shell::parse(file, on_doubt))?;
+        let commands = ListFile::new(flags, &path, copy)?
+            .read_commands(|file| shell::parse(file, on_doubt))?;
         warn_of_scripts(&commands, settings, flags);
         return Ok(CommandList::Lines(commands.join("\n")));
     }
@@ -328,7 +332,9 @@ fn read_inputs(
         let ranges = flags.get("array")?;
         return Ok(CommandList::Array { template, ranges });
     };
-    let lines = read(&path, copy, |file| input_lines(file, parsed.needs_number()))?.join("\n");
+    let lines = ListFile::new(flags, &path, copy)?
+        .read_inputs(|file| input_lines(file, parsed.needs_number()))?
+        .join("\n");
     Ok(CommandList::EachLine { template, lines })
 }
 
@@ -344,7 +350,10 @@ fn warn_of_scripts(scripts: &[String], settings: &Settings, flags: &Flags) {
     let of_syntax = scripts
         .iter()
         .find_map(|it| doubts::about_script(it, is_sh));
-    for doubt in [of_program, of_syntax].into_iter().flatten() {
+    let of_slurm = scripts
+        .iter()
+        .find_map(|script| doubts::about_slurm(script, &settings.env));
+    for doubt in [of_program, of_syntax, of_slurm].into_iter().flatten() {
         caution(&doubt);
     }
 }
@@ -380,27 +389,6 @@ fn resources(flags: &Flags) -> Result<String, Box<dyn Error>> {
     let cpus = amount("cpus", 0.1, "a number such as 0.5", |it| it.parse().ok())?;
     let mem = amount("mem", 32.0, "megabytes, or a size such as 2GB", megabytes)?;
     Ok(format!("cpus:{cpus};mem:{mem}"))
-}
-
-/// Parses a file, or the standard input for `-`. Prefers its `copy`.
-fn read(
-    path: &Path,
-    copy: Option<&Path>,
-    parse: impl FnOnce(&TextFile) -> Result<Vec<String>, LineError>,
-) -> Result<Vec<String>, String> {
-    let length = std::fs::metadata(path).map_or(0, |it| it.len());
-    if copy.is_none() && length > MAX_FILE_BYTES {
-        let (path, megabytes) = (path.display(), MAX_FILE_BYTES >> 20);
-        return Err(format!(
-            "Can't read '{path}': a list has up to {megabytes} MB. Split it"
-        ));
-    }
-    let file = match copy {
-        None if path == Path::new("-") => text_file::read_from(io::stdin()),
-        _ => text_file::read(copy.unwrap_or(path)),
-    };
-    let parsed = file.and_then(|file| Ok(parse(&file)?));
-    parsed.map_err(|error| format!("Can't read '{}': {error}", path.display()))
 }
 
 /// Returns the lines that are not blank, exactly as they are.

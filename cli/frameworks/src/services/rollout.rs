@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use extensions::ends::Exit;
 use scheduler_core::request::{Change, Refusal};
 use scheduler_core::spec::{self, Constraint, Count, KillOrder, Kind, Operator, Rollout, Spec};
 use scheduler_core::state::{Deployment, Failure, Outcome, Phase, Workload};
@@ -256,9 +257,8 @@ fn trial(workload: &Workload, new: Version) -> Option<Spec> {
 
 /// Returns the last failure, unless the shell could not find or start the program.
 fn could_conflict(workload: &Workload) -> Option<&Failure> {
-    let ends = ["exited with status 126", "exited with status 127"];
     let failure = workload.last_failure.as_ref();
-    failure.filter(|it| !ends.iter().any(|end| it.message.ends_with(end)))
+    failure.filter(|failure| !matches!(failure.details().exit, Some(Exit::Status(126 | 127))))
 }
 
 /// Returns the reason why a deployment has failed, if it has failed for this service.

@@ -73,17 +73,19 @@ impl Collection {
         let (read, gaps) = tokio::join!(read, folder.fetch_each(receiver, cluster));
         read?;
         let mut batch = reader.batch;
-        let (mut table, mut collected) = (folder.table(name)?, Collected::default());
+        let mut collected = Collected::default();
         let (mut lost, mut unreadable, mut empty) = (0, 0, Vec::new());
+        let mut table = folder.table(name)?;
         batch
-            .each_command(|command| {
+            .each_command(|mut command| {
                 match (command.state, gaps.get(&command.name)) {
                     (State::Lost, _) => lost += usize::from(!folder.has(&command.record())),
-                    (State::Done, Some(gap)) if gap.is_removed => {
+                    (State::Done, Some(gap)) if gap.is_lost => {
                         lost += 1;
+                        command.state = State::Lost;
                         collected.missing.extend(gap.task.clone());
                     }
-                    (State::Done | State::Failed, Some(gap)) if !gap.is_removed => unreadable += 1,
+                    (State::Done | State::Failed, Some(gap)) if !gap.is_lost => unreadable += 1,
                     (State::Done, None) if folder.has_empty_results(&command.name) => {
                         empty.push(command.name.clone());
                     }

@@ -80,14 +80,12 @@ pub(super) fn conclude(
     }
     if unreadable > 0 {
         faults.push(format!(
-            "The output of {} can't be read. The same command tries again.",
+            "The output of {} can't be read. The same command tries again, and `mesos trigger {name}:NUMBER` repeats one.",
             commands(unreadable)
         ));
     }
     if lost > 0 {
         faults.push(format!("The results of {} are lost.", commands(lost)));
-    }
-    if lost + unreadable > 0 {
         faults.push(format!("`mesos trigger {name}` makes lost results again."));
     }
     if faults.is_empty() {

@@ -4,7 +4,7 @@ use std::error::Error;
 use std::fmt::Write as _;
 
 use client::cluster::{Cluster, ClusterError};
-use messages::v1::task_status::Reason;
+use extensions::ends::{Cause, Exit, Limit, TaskEnd};
 use messages::v1::{Task, TaskState};
 use model::concealed::{hide_settings, is_launch_error, shown_status};
 use model::task_reason;
@@ -24,27 +24,27 @@ const STDERR_BYTES: u64 = 4096;
 /// The start of the lines in which an agent reports on a pull.
 const PULLING: &str = "Pulling ";
 
-/// Words in the message of a failure, each with the advice for it.
-const ADVICE: [(&str, &str); 3] = [
-    (
-        "exited with status 127",
-        "Status 127 means that a program was not found. A task starts in an empty folder on its agent: install the \
-         program there, or bring it along by `files`, `fetch` or an image, or by --file of `mesos run`.\n",
-    ),
-    (
-        "exited with status 0",
-        "A service must stay in the foreground. For a command that ends, write `job:`.\n",
-    ),
-    (
-        "Connection refused",
-        "The program must listen on the port in $PORT0, or in a container on its `container` port.\n",
-    ),
-];
+/// Returns a line of advice for the end of a command, or nothing.
+const fn advice(exit: Option<Exit>) -> &'static str {
+    match exit {
+        Some(Exit::Status(127)) => {
+            "Status 127 means that a program was not found. A task starts in an empty folder on its agent: install the \
+             program there, or bring it along by `files`, `fetch` or an image, or by --file of `mesos run`.\n"
+        }
+        Some(Exit::Status(0)) => {
+            "A service must stay in the foreground. For a command that ends, write `job:`.\n"
+        }
+        _ => "",
+    }
+}
 
-/// Returns a line of advice for the message of a failure, or nothing.
-pub(super) fn advice(message: &str) -> &'static str {
-    let found = ADVICE.iter().find(|it| message.contains(it.0));
-    found.map_or("", |it| it.1)
+/// Returns a line of advice for the system's error in a failed health check, or nothing.
+pub(super) fn check_advice(problem: &str) -> &'static str {
+    if problem.contains("Connection refused") {
+        "The program must listen on the port in $PORT0, or in a container on its `container` port.\n"
+    } else {
+        ""
+    }
 }
 
 pub(super) async fn explain_task(cluster: &Cluster, task: &Task) -> Result<String, Box<dyn Error>> {
@@ -56,8 +56,10 @@ pub(super) async fn explain_task(cluster: &Cluster, task: &Task) -> Result<Strin
         Some(status) => writeln!(text, "{}", polish(&task_reason::describe(&status)))?,
         None => writeln!(text, "{}.", task_reason::state_text(task.state()))?,
     }
-    let reason = task.statuses.last().map(|it| it.reason());
-    if reason == Some(Reason::ContainerLimitationMemory) && TaskName::of(task).is_some() {
+    let end = task.statuses.last().map(TaskEnd::of);
+    if end.is_some_and(|end| end.details.limit == Some(Limit::Memory))
+        && TaskName::of(task).is_some()
+    {
         text.push_str(
             "To give it more, raise `mem` in its file, or `limits` or `mem_limit` if it has one.\n",
         );
@@ -87,7 +89,10 @@ pub(super) async fn explain_task(cluster: &Cluster, task: &Task) -> Result<Strin
             ),
             Err(error) => writeln!(text, "Its standard error can't be read: {error}")?,
         }
-        text.extend(task.statuses.last().map(|it| advice(it.message())));
+        text.extend(
+            end.filter(|end| end.cause == Cause::Exit)
+                .map(|end| advice(end.details.exit)),
+        );
     }
     match task.state() {
         TaskState::TaskStaging | TaskState::TaskStarting if agent.is_none() => {
@@ -121,11 +126,14 @@ pub(crate) async fn explain_failure(
         .or(failure.name.clone());
     let (name, message) = (name.as_deref().unwrap_or(id), polish(&failure.message));
     // A drain or `mesos kill` is a failure only to the scheduler.
-    let verb = match task.map(Task::state) {
-        Some(TaskState::TaskKilled) => "was killed",
-        _ => "has failed",
+    let (verb, advice) = match task.map(Task::state) {
+        Some(TaskState::TaskKilled) => ("was killed", ""),
+        _ => ("has failed", advice(failure.exit)),
     };
-    format!("Task '{name}' {verb} {message}\n{}", advice(&message))
+    format!(
+        "Task '{name}' {verb} {message}\n{advice}{}",
+        check_advice(&message)
+    )
 }
 
 /// Returns what an agent does for a task that does not run yet.

@@ -8,7 +8,7 @@ use messages::v1::TaskState;
 use scheduler_formats::status::{Demand, InstanceState, Status};
 
 use super::offers::explain_offers;
-use super::task::{advice, explain_failure, explain_task};
+use super::task::{check_advice, explain_failure, explain_task};
 use crate::output::hints::polish;
 use crate::output::status::{details, overview};
 use crate::scheduler::owners::Owners;
@@ -88,7 +88,7 @@ pub(super) async fn causes(scheduler: &Scheduler<'_>, status: &Status) -> String
         let _ = writeln!(text, "\n{}", polish(&status.reasons.join("\n")));
     }
     let problem = status.instances.iter().find_map(|it| it.problem.as_deref());
-    text.extend(problem.map(advice));
+    text.extend(problem.map(check_advice));
     if let Some(demand) = &status.demand {
         text += &explain_demand(scheduler, demand).await;
     }

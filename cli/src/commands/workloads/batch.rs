@@ -73,9 +73,10 @@ impl Resize {
     }
 }
 
-/// Runs the commands that are not done. Unless `no_wait`, waits for the end, and fails unless all are done.
+/// Runs one command again, or else those that are not done. Unless `no_wait`, waits for them, and fails unless they are done.
 pub(super) async fn trigger(
     mut batch: Hosted<'_>,
+    command: Option<usize>,
     resize: &Resize,
     no_wait: bool,
 ) -> Result<(), Box<dyn Error>> {
@@ -92,11 +93,12 @@ pub(super) async fn trigger(
     {
         note(&format!("warning: {warning}"));
     }
-    match batch.retry(needs.as_ref().map(Needs::text)).await {
-        Ok(()) => print_text(&format!(
-            "The commands of {} that are not done run again.\n",
-            batch.status.name
-        ))?,
+    let name = batch.status.name.clone();
+    match batch.retry(command, needs.as_ref().map(Needs::text)).await {
+        Ok(()) => print_text(&match command {
+            Some(number) => format!("The command {name}:{number} runs again.\n"),
+            None => format!("The commands of {name} that are not done run again.\n"),
+        })?,
         Err(refusal @ SchedulerError::Refused { status: 409, .. }) => {
             note(&refusal.to_string());
             batch.refresh().await?;
@@ -106,8 +108,7 @@ pub(super) async fn trigger(
     if no_wait && !batch.status.is_over() {
         return Ok(());
     }
-    await_end(&mut batch).await?;
-    if batch.status.state == State::Done {
+    if await_end(&mut batch, command).await? == State::Done {
         return print_hint(&format!("{}\n", batch.headline()));
     }
     Err(format!(
@@ -118,10 +119,19 @@ pub(super) async fn trigger(
     .into())
 }
 
-async fn await_end(batch: &mut Hosted<'_>) -> Result<(), Box<dyn Error>> {
+/// Waits for the end of one command, or else of the batch, and returns its state.
+async fn await_end(
+    batch: &mut Hosted<'_>,
+    command: Option<usize>,
+) -> Result<State, Box<dyn Error>> {
     let (mut backoff, mut outage) = (Backoff::default(), Outage::default());
     let mut note_due = Some(Instant::now() + WAIT_NOTE_DELAY);
-    while !batch.status.is_over() {
+    loop {
+        match current_state(batch, command).await {
+            Ok(State::Waiting | State::Running) => outage = Outage::default(),
+            Ok(state) => return Ok(state),
+            Err(error) => outage.tolerate(error)?,
+        }
         let is_held_up = batch.status.wait.is_some() && batch.status.counts.running == 0;
         if note_due
             .take_if(|due| is_held_up && Instant::now() >= *due)
@@ -130,12 +140,19 @@ async fn await_end(batch: &mut Hosted<'_>) -> Result<(), Box<dyn Error>> {
             note(&batch.headline());
         }
         sleep(backoff.next_delay()).await;
-        match batch.refresh().await {
-            Ok(()) => outage = Outage::default(),
-            Err(error) => outage.tolerate(error.into())?,
-        }
     }
-    Ok(())
+}
+
+async fn current_state(
+    batch: &mut Hosted<'_>,
+    command: Option<usize>,
+) -> Result<State, Box<dyn Error>> {
+    let of_command = match command {
+        Some(number) => Some(batch.command(number).await?.state),
+        None => None,
+    };
+    batch.refresh().await?;
+    Ok(of_command.unwrap_or(batch.status.state))
 }
 
 /// Asks before results are given up that nobody has collected. Scripts have no terminal, and only get a warning.

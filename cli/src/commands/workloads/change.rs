@@ -98,9 +98,10 @@ pub(crate) struct Abandon {
 
 #[derive(Debug, Args)]
 pub(crate) struct Trigger {
-    /// The job. A detached batch then runs the commands that have failed, were cancelled or are lost.
-    #[arg(value_parser = whole)]
-    pub(super) name: Name,
+    /// The job. A detached batch then runs the commands that have failed, were cancelled or are lost. One of its
+    /// commands, such as sim:2, runs again even if it is done.
+    #[arg(value_name = "NAME", value_parser = parse_triggered)]
+    pub(super) subject: Triggered,
     /// Returns once the run is due.
     #[arg(long)]
     no_wait: bool,
@@ -112,6 +113,23 @@ pub(crate) struct Trigger {
     /// Words that follow the job's command. No shell expands them.
     #[arg(last = true)]
     arguments: Vec<String>,
+}
+
+/// A job, a batch, or a batch's command.
+#[derive(Debug, Clone)]
+pub(super) struct Triggered {
+    pub(super) name: Name,
+    command: Option<usize>,
+}
+
+fn parse_triggered(text: &str) -> Result<Triggered, String> {
+    let numbered = text.split_once(':');
+    let numbered = numbered.and_then(|(name, number)| Some((name, Some(number.parse().ok()?))));
+    let (name, command) = numbered.unwrap_or((text, None));
+    Ok(Triggered {
+        name: whole(name)?,
+        command,
+    })
 }
 
 /// Makes a change that replaces any deployment in its way, and follows it.
@@ -302,11 +320,17 @@ impl Trigger {
         if self.has_inputs() {
             return Err(FIXED_INPUTS.into());
         }
-        batch::trigger(batch, &self.resize, self.no_wait).await
+        batch::trigger(batch, self.subject.command, &self.resize, self.no_wait).await
     }
 
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
-        let name = &former::whole_name(scheduler, &self.name).await?;
+        let name = &former::whole_name(scheduler, &self.subject.name).await?;
+        if self.subject.command.is_some() {
+            return Err(format!(
+                "No detached batch is called '{name}'. `mesos status` lists them."
+            )
+            .into());
+        }
         if self.resize.is_given() {
             return Err("--mem and --cpus need a detached batch of release 1.14 or later. For a job, change its file.".into());
         }

@@ -86,7 +86,7 @@ impl Command {
             Self::Rollback(command) => (&command.name, true),
             Self::Remove(command) => (&command.name, true),
             Self::Abandon(command) => (&command.name, true),
-            Self::Trigger(command) => (&command.name, true),
+            Self::Trigger(command) => (&command.subject.name, true),
             Self::Rebalance(rebalance::Rebalance { name: Some(name) }) => (name, true),
             Self::State(state::Command::Adopt { name, .. }) => (name, true),
             _ => return None,
@@ -107,7 +107,7 @@ impl Command {
             Self::Rollback(command) => &mut command.name,
             Self::Remove(command) => &mut command.name,
             Self::Abandon(command) => &mut command.name,
-            Self::Trigger(command) => &mut command.name,
+            Self::Trigger(command) => &mut command.subject.name,
             Self::Rebalance(command) => command.name.as_mut()?,
             Self::Deploy(_) | Self::Secret(_) | Self::State(_) => return None,
         })
@@ -120,7 +120,7 @@ impl Command {
             return command.remove_batch(batch).await;
         }
         if let Self::Trigger(command) = self
-            && let Some(batch) = find_to_change(cluster, &command.name).await?
+            && let Some(batch) = find_to_change(cluster, &command.subject.name).await?
         {
             return command.retry_batch(batch).await;
         }

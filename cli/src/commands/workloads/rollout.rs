@@ -10,7 +10,7 @@ use scheduler_core::DeploymentId;
 use scheduler_core::spec::units::parse_duration;
 use scheduler_core::state::Outcome;
 use scheduler_formats::status::{DeploymentStatus, Status, VersionResult, VersionStatus};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::commands::operator::POLL_INTERVAL;
 use crate::commands::why::task::explain_failure;
@@ -19,6 +19,9 @@ use crate::scheduler::Scheduler;
 
 /// Maximum time for finding the name that a hint needs.
 const HINT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Time for which a health check must fail in the same way before that is shown. Most programs fail their first one.
+const CHECK_NOTE_DELAY: Duration = Duration::from_secs(2);
 
 /// The arguments of the commands that start a deployment.
 #[derive(Debug, Args)]
@@ -46,6 +49,31 @@ impl ImageWarnings {
             if self.0.borrow_mut().insert(line.clone()) {
                 note(&line);
             }
+        }
+    }
+}
+
+/// The latest failure of each service's health checks, with the time at which it is shown unless it has been.
+#[derive(Default)]
+struct FailingChecks(HashMap<String, (String, Option<Instant>)>);
+
+impl FailingChecks {
+    /// Prints what a failing check gets, once for each service and answer.
+    fn print(&mut self, status: &Status) {
+        let mut instances = status.instances.iter();
+        let Some(problem) = instances.find_map(|instance| instance.problem.as_ref()) else {
+            return;
+        };
+        let (latest, due) = self.0.entry(status.name.clone()).or_default();
+        if latest != problem {
+            latest.clone_from(problem);
+            *due = Some(Instant::now() + CHECK_NOTE_DELAY);
+        }
+        if due.take_if(|due| *due <= Instant::now()).is_some() {
+            note(&format!(
+                "  {} fails its health check so far: {problem}",
+                status.name
+            ));
         }
     }
 }
@@ -178,6 +206,7 @@ async fn wait(
     warnings: &ImageWarnings,
 ) -> Result<Option<Outcome>, Box<dyn Error>> {
     let (mut summaries, mut explained) = (HashMap::new(), None);
+    let mut checks = FailingChecks::default();
     loop {
         let deployment: DeploymentStatus = scheduler.get(&format!("deployments/{id}")).await?;
         if let Some(failure) = deployment.failure {
@@ -193,6 +222,7 @@ async fn wait(
         }
         for service in deployment.services {
             warnings.print(&service);
+            checks.print(&service);
             let (name, state) = (service.name.clone(), service.steady_summary().to_owned());
             if let Some(reason) = service.never_fits {
                 let advice = "It waits until that changes, or until you deploy a fix or remove it.";

@@ -38,6 +38,8 @@ pub(crate) struct Show {
     /// unknown one makes the exit status 1.
     #[arg(long, value_name = "ID", num_args = 1.., conflicts_with_all = ["subject", "json", "all"])]
     word: Vec<String>,
+    #[command(flatten)]
+    polling: words::Polling,
 }
 
 #[derive(Debug, Clone)]
@@ -82,7 +84,7 @@ impl Show {
 
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
         if !self.word.is_empty() {
-            return words::print(scheduler.cluster, &self.word).await;
+            return self.polling.print(scheduler.cluster, &self.word).await;
         }
         if let Some(Subject::Command(text)) = &self.subject {
             let found = precedence::find(scheduler.cluster, text, &[]).await?;

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use extensions::ends::{ExecutorFate, TaskEnd};
 use messages::internal::{
     KillTaskMessage, ReconcileTasksMessage, ShutdownFrameworkMessage, ShutdownMessage,
     SlaveReregisteredMessage,
@@ -13,7 +14,6 @@ use messages::v1;
 use messages::v1::scheduler::call::reconcile;
 use messages::v1::task_status::{Reason, Source};
 use model::Resources;
-use model::executor_words::{EXECUTOR_TERMINATED, NO_EXECUTOR};
 use model::ids::{AgentId, FrameworkId, TaskId};
 use model::task_state::TaskStateExt as _;
 use runtime_core::Pid;
@@ -456,13 +456,13 @@ impl Master {
             return;
         };
         let is_over = status.state().is_terminal();
-        let has_ended = matches!(status.message(), NO_EXECUTOR | EXECUTOR_TERMINATED);
-        if is_over && status.source() == Source::Agent && has_ended {
+        let is_gone = match TaskEnd::of(status).details.executor.filter(|_| is_over) {
+            Some(ExecutorFate::Gone) => true,
+            Some(ExecutorFate::MissedTask) => !agent.missed_task(framework, task, &executor),
+            None => false,
+        };
+        if is_gone {
             self.remove_executor(turn, framework, id, &executor);
-        } else if is_over && status.reason == Some(Reason::Reconciliation.into()) {
-            if !agent.missed_task(framework, task, &executor) {
-                self.remove_executor(turn, framework, id, &executor);
-            }
         } else if !is_over || status.source() == Source::Executor {
             agent.confirm_executor(framework, &executor);
         }

@@ -7,7 +7,7 @@ use model::task_state::TaskStateExt as _;
 use serde::{Deserialize, Serialize};
 
 use crate::batch_log::{LastRun, Record};
-use crate::ended::{Cause, Circumstances, Ended};
+use crate::ended::{Cause, Circumstances, Ended, exit_code};
 use crate::tasks::Task;
 
 /// Maximum number of times that a command runs again without using up an attempt.
@@ -55,6 +55,29 @@ pub(crate) struct Job {
 pub(crate) struct JobResult {
     pub(crate) finished: bool,
     pub(crate) message: String,
+    /// See [`Self::exit_code`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) failure_code: Option<u8>,
+}
+
+impl JobResult {
+    /// Creates the failure of a command that has not run.
+    pub(crate) const fn without_run(message: String) -> Self {
+        Self {
+            finished: false,
+            message,
+            failure_code: None,
+        }
+    }
+
+    /// Returns the exit code, if the command has one. It is 0 only after a success.
+    pub(crate) fn exit_code(&self) -> Option<u8> {
+        if self.finished {
+            Some(0)
+        } else {
+            exit_code(self.failure_code, &self.message)
+        }
+    }
 }
 
 impl Job {
@@ -128,7 +151,13 @@ impl Job {
     }
 
     /// Counts the end of a task as a success, a free repeat or a failed attempt.
-    pub(crate) fn charge(&mut self, end: &Ended, cause: Cause, attempts: u32) {
+    pub(crate) fn charge(
+        &mut self,
+        end: &Ended,
+        cause: Cause,
+        failure_code: Option<u8>,
+        attempts: u32,
+    ) {
         let (finished, mut message) = (*end == Ended::Finished, message(end));
         if cause != Cause::Command {
             let is_crash = cause == Cause::Executor;
@@ -142,7 +171,11 @@ impl Job {
         }
         self.failures += u32::from(!finished);
         if finished || self.failures >= attempts {
-            self.result = Some(JobResult { finished, message });
+            self.result = Some(JobResult {
+                finished,
+                message,
+                failure_code,
+            });
         }
     }
 
@@ -153,10 +186,7 @@ impl Job {
         };
         // The last run is not repeated after all.
         (self.repeats, self.failures) = (self.repeats.saturating_sub(1), self.failures + 1);
-        self.result = Some(JobResult {
-            finished: false,
-            message,
-        });
+        self.result = Some(JobResult::without_run(message));
         true
     }
 
@@ -181,6 +211,7 @@ impl Job {
             repeats: self.free_repeats(),
             command: self.command.clone(),
             message: result.message.clone(),
+            exit_code: result.exit_code(),
             run: self.run.as_deref().cloned(),
         })
     }

@@ -14,7 +14,7 @@ use serde_json::json;
 
 use super::job::Job;
 use crate::definition::{Script, Settings};
-use crate::ended::{Cause, Circumstances, Ended, exit_status};
+use crate::ended::{Cause, Circumstances, Ended, exit_code};
 use crate::shell;
 use crate::template::{DECIMAL_VARIABLE, INPUT_VARIABLE, PLACEHOLDER};
 
@@ -133,6 +133,7 @@ impl Launch {
         task.kill_policy = settings.grace.map(|time| KillPolicy {
             grace_period: Some(duration(time)),
         });
+        extensions::results::mark_command(&mut task.labels);
         if self.shares_executors && job.may_share() {
             add_label(task, SHARE_EXECUTOR_LABEL, "true");
         }
@@ -188,7 +189,7 @@ pub(super) fn interpret(
             details.cause,
         ),
         (Ended::Failed { message, .. }, Some(workdir))
-            if exit_status(message) == Some(NO_WORKDIR) =>
+            if exit_code(details.exit_code, message) == Some(NO_WORKDIR) =>
         {
             (
                 failed(format!("Can't enter --workdir '{workdir}'")),

@@ -1,6 +1,7 @@
 //! The master's list of agents, and the results that those keep.
 //!
-//! A result counts as lost while its agent is not in the list, and for good once the agent has removed its sandbox.
+//! A result counts as lost while its agent is not in the list, and for good once the agent has removed its sandbox. An agent
+//! that returns under a new ID names its former ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -46,6 +47,8 @@ pub(super) struct Agents {
     next_list: Duration,
     /// The agents that can keep results, by their addresses.
     holdings: BTreeMap<SocketAddr, Holding>,
+    /// The present IDs of agents that keep results from former IDs.
+    successors: BTreeMap<String, String>,
     /// The time from which agents are told to give up the results of unknown batches.
     releases_from: Duration,
     next_review: Option<Duration>,
@@ -65,14 +68,16 @@ struct Agent {
 /// The results that an agent keeps.
 #[derive(Debug)]
 struct Holding {
+    agent_id: String,
     /// The batches of its latest answer.
     batches: Vec<BatchId>,
     reviews: Exchange,
 }
 
-impl Default for Holding {
-    fn default() -> Self {
+impl Holding {
+    fn new(agent_id: String) -> Self {
         Self {
+            agent_id,
             batches: Vec::new(),
             reviews: Exchange::new(Intervals::constant(REVIEW_INTERVAL, REVIEW_INTERVAL)),
         }
@@ -112,8 +117,14 @@ impl Agents {
         agent.map_or(id, |it| &it.host)
     }
 
+    /// Returns the ID of the agent that has the results which were made under this one.
+    pub(super) fn present_id<'a>(&'a self, id: &'a str) -> &'a str {
+        self.successors.get(id).map_or(id, String::as_str)
+    }
+
     /// Returns whether the master has lost an agent, for now or for good.
     pub(super) fn is_away(&self, id: &str) -> bool {
+        let id = self.present_id(id);
         self.listed.as_ref().is_some_and(|it| !it.contains_key(id)) && !self.used.contains_key(id)
     }
 
@@ -186,12 +197,17 @@ impl Agents {
             let Some(address) = agent.address else {
                 continue;
             };
-            let mut holding = former.remove(&address).unwrap_or_default();
+            let same = former
+                .remove(&address)
+                .filter(|holding| holding.agent_id == *id);
+            let mut holding = same.unwrap_or_else(|| Holding::new(id.clone()));
             if holding.batches.is_empty() && self.used.contains_key(id) {
                 holding.reviews.ask_now();
             }
             self.holdings.insert(address, holding);
         }
+        self.successors
+            .retain(|former, present| !listed.contains_key(former) && listed.contains_key(present));
         self.used.retain(|_, time| *time >= requested);
         (self.listed, self.next_review) = (Some(listed), Some(requested));
     }
@@ -316,6 +332,16 @@ impl Host {
                 .reviews
                 .ask_at(Some(self.now + IDLE_REVIEW_INTERVAL));
         }
+        let present = &holding.agent_id;
+        // A copied work directory may name an agent that still runs.
+        let listed = self.agents.listed.as_ref();
+        let former = holdings
+            .agent_ids
+            .iter()
+            .filter(|id| listed.is_some_and(|all| !all.contains_key(id.as_str())));
+        self.agents
+            .successors
+            .extend(former.map(|id| (id.to_string(), present.clone())));
         self.begin_survey(agent, holdings.batches.keys(), effects);
         for (id, removed) in holdings.batches.into_iter().filter(|it| !it.1.is_empty()) {
             if self

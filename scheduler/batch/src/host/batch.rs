@@ -390,8 +390,8 @@ impl Batch {
             .is_some()
     }
 
-    /// Lets all commands run again that have failed, or were cancelled, or are among the `lost` ones.
-    pub(super) fn retry(&mut self, lost: &BTreeSet<usize>, needs: Option<Needs>, now: Duration) {
+    /// Lets the cancelled commands run, and these again.
+    pub(super) fn retry(&mut self, chosen: &BTreeSet<usize>, needs: Option<Needs>, now: Duration) {
         if let Some(needs) = needs {
             self.header.needs = needs.clone();
             self.commands.configure(Settings {
@@ -399,18 +399,14 @@ impl Batch {
                 ..self.commands.settings().clone()
             });
         }
-        let restarted = self.commands.edit_jobs(|jobs| {
-            let all = jobs.iter_mut().enumerate();
-            let undone = all.filter(|(index, job)| job.has_failed() || lost.contains(index));
-            let restart = |(index, job): (usize, &mut Job)| {
-                job.restart();
-                index
-            };
-            undone.map(restart).collect::<Vec<_>>()
+        self.commands.edit_jobs(|jobs| {
+            for index in chosen {
+                jobs.get_mut(*index).into_iter().for_each(Job::restart);
+            }
         });
-        for index in restarted {
-            self.results.removed.remove(&index);
-            self.note_change(index);
+        for index in chosen {
+            self.results.removed.remove(index);
+            self.note_change(*index);
         }
         (self.header.stop, self.header.is_collected) = (None, false);
         self.list_results(now);

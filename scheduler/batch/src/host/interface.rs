@@ -171,8 +171,13 @@ pub enum BatchRequest {
     Results(Cursor),
     /// Cancels commands.
     Cancel(Cancellation),
-    /// Runs all that are not done again, perhaps with other resources.
-    Retry(Option<Needs>),
+    /// Runs commands again.
+    Retry {
+        /// The resources of all commands from now on.
+        needs: Option<Needs>,
+        /// The number of one command. `None` for all that are not done.
+        command: Option<usize>,
+    },
     /// Notes a collection.
     Collected(Collected),
     /// Removes it.

@@ -83,6 +83,8 @@ struct Command {
     /// Whether it has finished, and the message.
     #[serde(skip_serializing_if = "is_default")]
     result: Option<(bool, Text)>,
+    #[serde(skip_serializing_if = "is_default")]
+    failure_code: Option<u8>,
     /// The number, agent, host and start of its running task.
     #[serde(skip_serializing_if = "is_default")]
     task: Option<(u64, Text, Text, Timestamp)>,
@@ -185,6 +187,7 @@ impl Range {
                     )
                 }),
                 result: (job.result.as_ref()).map(|it| (it.finished, range.add(&it.message))),
+                failure_code: job.result.as_ref().and_then(|result| result.failure_code),
                 task: task.map(|(_, it)| {
                     (
                         it.number,
@@ -338,6 +341,7 @@ impl Command {
             job.result = Some(JobResult {
                 finished,
                 message: text(message)?,
+                failure_code: self.failure_code,
             });
         }
         batch.tasks.skip_to(self.launch);

@@ -45,10 +45,10 @@ impl Host {
                 return Ok(Reply::Results(Box::new(self.results(batch, after))));
             }
             BatchRequest::Cancel(which) => self.cancel(id, which)?,
-            BatchRequest::Retry(needs) => {
+            BatchRequest::Retry { needs, command } => {
                 let user = batch.commands.settings().user.as_deref();
                 check_user(user.filter(|_| batch.header.is_confined), rights)?;
-                self.retry(id, needs)?;
+                self.retry(id, needs, command)?;
             }
             BatchRequest::Collected(report) => self.collected(id, &report)?,
             BatchRequest::Remove => {
@@ -79,10 +79,13 @@ impl Host {
 
     fn uncollected(&self, agents: &[String], rights: &Rights) -> Reply {
         let is_there = |batch: &Batch| {
-            let mut counts = agents
-                .iter()
-                .filter_map(|it| batch.results.by_agent.get(it));
-            counts.any(|it| *it > 0)
+            let mut counts = batch.results.by_agent.iter();
+            counts.any(|(id, count)| {
+                *count > 0
+                    && agents
+                        .iter()
+                        .any(|asked| asked == self.agents.present_id(id))
+            })
         };
         let found = (self.batches.values()).filter(|it| {
             !it.header.is_collected && is_there(it) && rights.may_view(&it.header.name)
@@ -113,36 +116,43 @@ impl Host {
                 }
                 batch.commands.fail(number - 1, CANCELLED);
             }
-            Cancellation::One(number) => {
-                return Err(Refusal::Invalid(format!(
-                    "'{}' has no command {number}",
-                    batch.header.name
-                )));
-            }
+            Cancellation::One(number) => return Err(no_command(batch, number)),
         }
         Ok(())
     }
 
-    fn retry(&mut self, id: BatchId, needs: Option<Needs>) -> Result<(), Refusal> {
+    fn retry(
+        &mut self,
+        id: BatchId,
+        needs: Option<Needs>,
+        command: Option<usize>,
+    ) -> Result<(), Refusal> {
         let batch = self.batches.get(&id).ok_or(Refusal::Unknown)?;
         needs
             .iter()
             .try_for_each(|it| self.check_needs(&batch.pool, it))?;
-        if self.counts(batch).done == batch.commands.count() {
-            let name = &batch.header.name;
-            return Err(Refusal::Conflict(format!(
-                "All commands of '{name}' are done, so none runs again"
-            )));
-        }
-        let all = 0..batch.commands.count();
-        let lost = all
-            .filter(|it| self.state_of(batch, *it) == State::Lost)
-            .collect();
+        let chosen = match command {
+            Some(number) => one_to_retry(batch, number)?,
+            None => self.all_to_retry(batch)?,
+        };
         let now = self.now;
         self.edit(id)
             .ok_or(Refusal::Unknown)?
-            .retry(&lost, needs, now);
+            .retry(&chosen, needs, now);
         Ok(())
+    }
+
+    /// Returns the indexes of the commands that have failed or are lost.
+    fn all_to_retry(&self, batch: &Batch) -> Result<BTreeSet<usize>, Refusal> {
+        if self.counts(batch).done == batch.commands.count() {
+            let name = &batch.header.name;
+            return Err(Refusal::Conflict(format!(
+                "All commands of '{name}' are done, so none runs again. `mesos trigger {name}:NUMBER` repeats one all the same"
+            )));
+        }
+        let is_undone =
+            |index: &usize| matches!(self.state_of(batch, *index), State::Failed | State::Lost);
+        Ok((0..batch.commands.count()).filter(is_undone).collect())
     }
 
     fn collected(&mut self, id: BatchId, report: &Collected) -> Result<(), Refusal> {
@@ -159,4 +169,26 @@ impl Host {
         }
         Ok(())
     }
+}
+
+/// Returns the index of a command, unless that has no result yet. So a repeated request changes nothing.
+fn one_to_retry(batch: &Batch, number: usize) -> Result<BTreeSet<usize>, Refusal> {
+    let index = number.wrapping_sub(1);
+    let job = batch
+        .commands
+        .jobs()
+        .get(index)
+        .ok_or_else(|| no_command(batch, number))?;
+    // A retry ends the stop, which would start the other commands too.
+    if let Some(stop) = batch.header.stop.filter(|_| batch.commands.count() > 1) {
+        let name = &batch.header.name;
+        return Err(Refusal::Invalid(format!(
+            "'{name}' starts no commands, since {stop}. `mesos trigger {name}` continues it"
+        )));
+    }
+    Ok(job.result.iter().map(|_| index).collect())
+}
+
+fn no_command(batch: &Batch, number: usize) -> Refusal {
+    Refusal::Invalid(format!("'{}' has no command {number}", batch.header.name))
 }

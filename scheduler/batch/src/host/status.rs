@@ -9,7 +9,6 @@ use super::{Host, Refusal};
 use crate::api::{BatchStatus, CommandStatus, Counts, Cursor, MAX_PAGE, Results, State, Wait};
 use crate::batch_log::LastRun;
 use crate::definition::Settings;
-use crate::ended::exit_status;
 
 /// Maximum number of characters of a command in an answer.
 const MAX_COMMAND_CHARS: usize = 1_000;
@@ -196,6 +195,7 @@ impl Host {
             repeats: job.free_repeats(),
             run: run.map(|it| LastRun {
                 task: batch.task_id(&it.task),
+                agent: self.agents.present_id(&it.agent).to_owned(),
                 ..it
             }),
         })
@@ -203,12 +203,13 @@ impl Host {
 }
 
 fn exit_code(batch: &Batch, index: usize) -> Option<u8> {
-    let result = batch.commands.jobs().get(index)?.result.as_ref()?;
-    if result.finished {
-        Some(0)
-    } else {
-        exit_status(&result.message)
-    }
+    batch
+        .commands
+        .jobs()
+        .get(index)?
+        .result
+        .as_ref()?
+        .exit_code()
 }
 
 /// Returns a command as its user knows it.

@@ -14,6 +14,10 @@ use crate::DETAILS_TIMEOUT;
 use crate::api::{BatchStatus, Cancellation, Collected, DEFAULT_KEEP, State, Submission, Wait};
 use crate::definition::{CommandList, Settings, Variables};
 
+const RETRY: BatchRequest = BatchRequest::Retry {
+    needs: None,
+    command: None,
+};
 const AGENT: &str = "10.0.0.1:5051";
 
 struct Site {
@@ -246,7 +250,10 @@ impl Site {
         let batches = BTreeMap::from([(BatchId(0), removed)]);
         self.input(Input::Holdings(
             AGENT.parse::<SocketAddr>().unwrap(),
-            Holdings { batches },
+            Holdings {
+                batches,
+                agent_ids: Default::default(),
+            },
         ));
         self.list(Some(0));
         self.take(|it| {
@@ -324,10 +331,7 @@ fn a_result_is_lost_with_its_sandbox_or_its_agent_and_a_retry_makes_it_again() {
     assert_eq!(site.status(0).counts.lost, 3);
     site.list(Some(0));
     assert_eq!(site.status(0).state, State::Done);
-    assert!(
-        site.ask(Request::Batch(BatchId(0), BatchRequest::Retry(None)))
-            .is_err()
-    );
+    assert!(site.ask(Request::Batch(BatchId(0), RETRY)).is_err());
 
     site.review(&tasks[..1]);
     let missing = BTreeSet::from([tasks[2].task_id.value.clone()]);
@@ -341,7 +345,10 @@ fn a_result_is_lost_with_its_sandbox_or_its_agent_and_a_retry_makes_it_again() {
     assert_eq!(Site::start(site.records.clone()).status(0).counts.lost, 2);
     site.change(
         0,
-        BatchRequest::Retry(Some("cpus:2".to_owned().try_into().unwrap())),
+        BatchRequest::Retry {
+            needs: Some("cpus:2".to_owned().try_into().unwrap()),
+            command: None,
+        },
     );
     let again = [site.offer(3), site.offer(3)].concat();
     assert_eq!(names(&again), "b0-1 b0-3");
@@ -371,7 +378,7 @@ fn a_collected_result_is_lost_only_once_somebody_lacks_it() {
 
     site.list(None);
     assert_eq!(site.status(0).state, State::Done);
-    let retry = Request::Batch(BatchId(0), BatchRequest::Retry(None));
+    let retry = Request::Batch(BatchId(0), RETRY);
     assert!(site.ask(retry).is_err());
     assert_eq!(site.change(0, report(false)).counts.lost, 2);
 }
@@ -414,7 +421,7 @@ fn a_cancellation_costs_no_attempt_even_if_the_retry_overtakes_its_kills() {
     assert_eq!(site.kills(), 0);
     site.change(0, BatchRequest::Cancel(Cancellation::All));
     assert_eq!(site.kills(), 2);
-    site.change(0, BatchRequest::Retry(None));
+    site.change(0, RETRY);
 
     let mut next = Site::start(site.records);
     next.subscribe();
@@ -703,7 +710,7 @@ fn restored_from_before_a_retry() -> (Site, Found) {
     site.list(Some(0));
     let backup = site.records.clone();
     site.review(&first);
-    site.change(0, BatchRequest::Retry(None));
+    site.change(0, RETRY);
     let second = site.offer(1);
     site.end(&second, TaskState::TaskFinished);
     assert_eq!(site.status(0).state, State::Done);
@@ -749,7 +756,7 @@ fn a_restored_batch_takes_a_later_result_in_place_of_a_lost_one() {
 #[test]
 fn a_retry_after_a_restore_waits_until_the_agents_have_told_what_has_run() {
     let (mut site, _) = restored_from_before_a_retry();
-    site.change(0, BatchRequest::Retry(None));
+    site.change(0, RETRY);
     assert_eq!(
         names(&site.offer(1)),
         "",
@@ -757,9 +764,7 @@ fn a_retry_after_a_restore_waits_until_the_agents_have_told_what_has_run() {
     );
 }
 
-/// A known failure: see tests/sim/known-failures.json.
 #[test]
-#[should_panic(expected = "the command must run again")]
 fn a_dead_container_costs_no_attempt_although_its_agent_is_lost_before_it_tells_the_reason() {
     let mut site = Site::with(&[(1, 1)]);
     let tasks = site.offer(1);
@@ -785,15 +790,23 @@ fn a_dead_container_costs_no_attempt_although_its_agent_is_lost_before_it_tells_
     );
 }
 
-/// A known failure: see tests/sim/known-failures.json.
 #[test]
-#[should_panic(expected = "the result is still on that machine")]
 fn a_result_outlasts_a_new_id_of_its_agent() {
     let mut site = Site::with(&[(1, 1)]);
     let tasks = site.offer(1);
     site.end(&tasks, TaskState::TaskFinished);
     site.list(Some(0));
     site.list_as("a-again", Some(0));
+    assert_eq!(
+        site.status(0).counts.lost,
+        1,
+        "the machine may be a new one"
+    );
+    let holdings = Holdings {
+        batches: BTreeMap::from([(BatchId(0), Default::default())]),
+        agent_ids: [(&tasks[0].agent_id).into()].into(),
+    };
+    site.input(Input::Holdings(AGENT.parse().unwrap(), holdings));
     assert_eq!(
         site.status(0).counts.lost,
         0,
@@ -852,4 +865,28 @@ fn a_new_leader_neither_takes_nor_starts_a_teams_batch_until_it_knows_the_limits
     site.input(Input::Teams(Arc::default()));
     assert_eq!(launches(&mut site), 1);
     site.ask(submit(1)).unwrap();
+}
+
+#[test]
+fn one_command_is_repeated_although_it_is_done_and_another_has_failed() {
+    let mut site = Site::with(&[(2, 1)]);
+    let tasks = site.offer(2);
+    site.end(&tasks[..1], TaskState::TaskFinished);
+    site.end(&tasks[1..], TaskState::TaskFailed);
+    let retry = |number| BatchRequest::Retry {
+        needs: None,
+        command: Some(number),
+    };
+    for _ in 0..2 {
+        site.change(0, retry(1));
+    }
+    let again = site.offer(2);
+    assert_eq!(
+        again.iter().map(|task| &task.name).collect::<Vec<_>>(),
+        [&tasks[0].name]
+    );
+    assert_eq!(site.status(0).counts.failed, 1);
+    for number in [0, 3] {
+        assert!(site.ask(Request::Batch(BatchId(0), retry(number))).is_err());
+    }
 }

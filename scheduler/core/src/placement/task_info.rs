@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use extensions::images::FilesId;
+use extensions::task::CheckAddress;
 use imbl::OrdMap;
 use messages::v1::environment::{Variable, variable};
 use messages::v1::health_check::{self, HttpCheckInfo, TcpCheckInfo};
@@ -67,6 +68,15 @@ pub(crate) fn task_info(parts: &TaskParts<'_>, resources: Vec<v1::Resource>) -> 
         max_completion_time: spec.job().and_then(|job| job.time_limit).map(duration),
         ..parts.basic_info(&spec.task, &parts.instance.task_id, variables)
     };
+    if check.is_some_and(|check| {
+        check.dials_like_proxy && spec.task.proxied_port(&check.probe).is_some()
+    }) {
+        let address = match spec.task.network {
+            Network::Host => CheckAddress::Agent(parts.instance.agent.address().to_owned()),
+            _ => CheckAddress::Container,
+        };
+        address.add_to(&mut info.labels);
+    }
     let identity = parts.identity();
     if let Some(command) = &mut info.command {
         command.user = identity.user.map(str::to_owned);

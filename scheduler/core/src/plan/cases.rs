@@ -146,6 +146,7 @@ impl Case {
             delay: seconds(0),
             max_failures: 3,
             unhealthy_after: None,
+            dials_like_proxy: false,
         });
         service.unreachable = Some(Unreachable {
             replace_after: seconds(60),

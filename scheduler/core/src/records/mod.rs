@@ -52,7 +52,8 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// and checks that only gate. Format 8 has added the records of volumes and of the tasks that were given up.
 /// Format 9 has added resolved images and their gate, the files of containers, stopped services, `restart: never`,
 /// and detached batches. Format 10 has added further private networks, and ports with `mode: host`.
-/// Format 11 has added the revision, the causes of runs, the doubt after a restore, and the result `Unknown`.
+/// Format 11 has added the revision, the causes of runs, the doubt after a restore, the result `Unknown`, the details
+/// of failures, and checks at the proxy's address.
 const FORMAT: u32 = 11;
 
 /// The launches of earlier formats had no notes for agents to remember.

@@ -1,33 +1,23 @@
-//! Parses a task's status update. Where Apache Mesos gives only a sentence and no reason code, this file classifies
-//! the sentence. Handlers pass messages on to users, and never decide by them.
+//! Parses a task's status update. Handlers pass its message on to users, and never decide by it.
 
 use std::sync::Arc;
 
-use messages::v1::task_status::{Reason, Source};
+use extensions::ends::{Cause, Details, Exit, LaunchStage, TaskEnd};
+use messages::v1::task_status::Reason;
 use messages::v1::{TaskState, TaskStatus};
 use model::task_state::TaskStateExt as _;
 use model::{AgentId, TaskId};
 
-use crate::state::{Failure, ImageDeclarations, Phase};
+use crate::state::{ImageDeclarations, Phase};
 
-/// The end of the master's answer for a task that its registered agent has not reported. Only this
-/// text tells it from a repeated `TASK_GONE` of a task that has run.
-const UNKNOWN_TO_AGENT: &str = "unknown to the agent";
-
-/// The system's words for a full disk. Agents, also those of Apache Mesos, have no reason code for it.
-const FULL_DISK: &str = "No space left on device";
-
-/// A part of the message of our agents when they evict a task for lack of disk space.
-const DISK_RESERVE: &str = "(--disk_reserve)";
-
-/// The ends of executors' messages for a command that a shutdown or `kill` has ended. Shells and Docker report SIGKILL
-/// and SIGTERM as these statuses.
-const ENDS_BY_SIGNAL: [&str; 5] = [
-    "with signal Hangup",
-    "with signal Killed",
-    "with signal Terminated",
-    "with status 137",
-    "with status 143",
+/// The ends of a command that a shutdown or `kill` has ended: SIGHUP, SIGKILL and SIGTERM. Shells and Docker report the
+/// last two as statuses.
+const ENDS_BY_SIGNAL: [Exit; 5] = [
+    Exit::Signal(1),
+    Exit::Signal(9),
+    Exit::Signal(15),
+    Exit::Status(137),
+    Exit::Status(143),
 ];
 
 /// Maximum length of a stored message of a task, in bytes.
@@ -49,7 +39,8 @@ pub(crate) struct Update {
     pub(crate) addresses: Vec<String>,
     /// Only in the first update after the start.
     pub(crate) image: Option<Arc<ImageDeclarations>>,
-    pub(crate) stage: LaunchStage,
+    /// Set if the task has ended.
+    pub(crate) end: Option<TaskEnd>,
     /// Whether the executor vouches that nothing has asked the task to end.
     is_own_exit: bool,
 }
@@ -59,26 +50,13 @@ pub(crate) struct TerminalUpdate {
     pub(crate) state: TaskState,
     pub(crate) message: String,
     pub(crate) stage: LaunchStage,
+    pub(crate) details: Details,
     /// Whether the cluster has ended the task, and neither its own exit or limits, nor a user's kill.
     pub(crate) is_interruption: bool,
     /// Whether a task that has finished is known to have done so by itself.
     pub(crate) is_own_exit: bool,
     /// Whether the task's agent has reported the end. The master only infers it.
     pub(crate) is_from_agent: bool,
-}
-
-/// The furthest point that a launch can have reached, according to its terminal update.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum LaunchStage {
-    /// The master did not pass the launch on.
-    NotForwarded,
-    /// The launch did not arrive at the agent, or not at the executor.
-    NotDelivered,
-    /// The container could not be created, because the agent's disk is full.
-    DiskFull,
-    /// The task was refused or killed before its start, or its container could not be created.
-    NotStarted,
-    MayHaveRun,
 }
 
 impl Update {
@@ -88,6 +66,7 @@ impl Update {
         let addresses = networks.flat_map(|it| &it.ip_addresses);
         let reason = status.reason.map(|_| status.reason());
         let labels = status.labels.as_ref();
+        let has_ended = status.state().is_terminal() || status.state() == TaskState::TaskUnknown;
         Self {
             image: labels
                 .and_then(|it| ImageDeclarations::parse(&it.labels))
@@ -100,13 +79,17 @@ impl Update {
             uuid: status.uuid.as_ref().map(|uuid| uuid.to_vec()),
             healthy: status.healthy,
             addresses: addresses.filter_map(|it| it.ip_address.clone()).collect(),
-            stage: launch_stage(status, reason),
+            end: has_ended.then(|| TaskEnd::of(status)),
             is_own_exit: model::own_exit::is_marked(labels),
         }
     }
 
-    pub(crate) fn has_ended(&self) -> bool {
-        self.state.is_terminal() || self.state == TaskState::TaskUnknown
+    pub(crate) const fn has_ended(&self) -> bool {
+        self.end.is_some()
+    }
+
+    pub(crate) fn stage(&self) -> LaunchStage {
+        self.end.map_or(LaunchStage::MayHaveRun, |end| end.stage)
     }
 
     /// Returns the facts about the end of a task that has ended.
@@ -115,7 +98,8 @@ impl Update {
             is_from_agent: self.uuid.is_some(),
             state: self.state,
             message: self.short_message(),
-            stage: self.stage,
+            stage: self.stage(),
+            details: self.end.map(|end| end.details).unwrap_or_default(),
             is_interruption: self.is_interruption(),
             is_own_exit: self.is_own_exit,
         }
@@ -123,34 +107,28 @@ impl Update {
 
     /// Returns whether the master only repeats that the task has failed or was killed, without the agent's reason.
     pub(crate) fn hides_cause(&self) -> bool {
-        matches!(self.state, TaskState::TaskFailed | TaskState::TaskKilled)
-            && self.reason == Some(Reason::Reconciliation)
+        self.state != TaskState::TaskFinished && self.is_untold()
     }
 
     /// Returns whether the master only repeats that the task has finished, without the executor's word on the cause.
     pub(crate) fn hides_own_exit(&self) -> bool {
-        self.state == TaskState::TaskFinished && self.reason == Some(Reason::Reconciliation)
+        self.state == TaskState::TaskFinished && self.is_untold()
+    }
+
+    fn is_untold(&self) -> bool {
+        self.end.is_some_and(|end| end.cause == Cause::Untold)
     }
 
     fn is_interruption(&self) -> bool {
-        match (self.state, self.reason) {
-            (TaskState::TaskFinished | TaskState::TaskError, _) | (TaskState::TaskKilled, None) => {
-                false
-            }
-            (TaskState::TaskFailed, None) => {
-                ENDS_BY_SIGNAL.iter().any(|it| self.message.ends_with(it))
-            }
-            (_, reason) => !matches!(
-                reason,
-                Some(
-                    Reason::ContainerLimitation
-                        | Reason::ContainerLimitationDisk
-                        | Reason::ContainerLimitationMemory
-                        | Reason::MaxCompletionTimeReached
-                        | Reason::TaskKilledDuringLaunch
-                )
-            ),
-        }
+        self.end.is_some_and(|end| match end.cause {
+            Cause::Exit => end
+                .details
+                .exit
+                .is_some_and(|exit| ENDS_BY_SIGNAL.contains(&exit)),
+            Cause::Kill | Cause::Limit | Cause::Invalid => false,
+            Cause::Untold => self.hides_cause(),
+            Cause::Launch | Cause::Executor | Cause::Preemption | Cause::Cluster => true,
+        })
     }
 
     /// Returns whether the executor has killed the task for its health check.
@@ -173,32 +151,5 @@ impl Update {
             TaskState::TaskStarting => Phase::Starting,
             _ => Phase::Staging,
         }
-    }
-}
-
-fn launch_stage(status: &TaskStatus, reason: Option<Reason>) -> LaunchStage {
-    let (state, message) = (status.state(), status.message());
-    let is_repeated = reason == Some(Reason::Reconciliation);
-    let is_from_master = status.source() == Source::Master && !is_repeated;
-    let is_unknown = is_repeated && message.ends_with(UNKNOWN_TO_AGENT);
-    let has_no_container = reason == Some(Reason::ContainerLaunchFailed);
-    let never_started = has_no_container || state == TaskState::TaskDropped;
-    match state {
-        _ if never_started && message.contains(FULL_DISK) => LaunchStage::DiskFull,
-        TaskState::TaskDropped if is_from_master => LaunchStage::NotForwarded,
-        TaskState::TaskDropped => LaunchStage::NotDelivered,
-        TaskState::TaskGone if is_unknown => LaunchStage::NotDelivered,
-        TaskState::TaskError => LaunchStage::NotStarted,
-        _ if never_started || reason == Some(Reason::TaskKilledDuringLaunch) => {
-            LaunchStage::NotStarted
-        }
-        _ => LaunchStage::MayHaveRun,
-    }
-}
-
-impl Failure {
-    /// Returns whether a full disk has ended the task, or has kept it from starting.
-    pub fn is_disk_full(&self) -> bool {
-        self.message.contains(FULL_DISK) || self.message.contains(DISK_RESERVE)
     }
 }

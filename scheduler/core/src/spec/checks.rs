@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::{Port, Task};
+
 /// A check that runs as long as an instance does.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HealthCheck {
@@ -26,6 +28,10 @@ pub struct HealthCheck {
     /// rollout fails. `None` makes it unhealthy at the first, and leaves the rollout to its timeout.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unhealthy_after: Option<u32>,
+    /// Whether the agent's check of a published port goes to the address that the proxy dials. Otherwise any address of
+    /// the task passes, as for Marathon's checks and for versions up to release 1.14.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub dials_like_proxy: bool,
 }
 
 /// The test of a health check.
@@ -52,6 +58,20 @@ impl Probe {
     /// Returns whether it runs a command in the container, which only the agent can do.
     pub const fn is_command(&self) -> bool {
         matches!(self, Self::Command(_) | Self::Program(_))
+    }
+}
+
+impl Task {
+    /// Returns the port that a probe asks, if the proxy publishes it.
+    pub fn proxied_port(&self, probe: &Probe) -> Option<&Port> {
+        let (Probe::Http { port, .. } | Probe::Tcp(port)) = probe else {
+            return None;
+        };
+        let port = match *port {
+            PortRef::Index(index) => self.ports.get(index),
+            PortRef::Number(number) => self.ports.iter().find(|port| port.container == number),
+        };
+        port.filter(|port| port.publish.is_some() && !port.is_direct)
     }
 }
 
@@ -101,6 +121,7 @@ impl HealthCheck {
         if [self.checker, other.checker].contains(&Checker::Any) {
             other.checker = self.checker;
         }
+        other.dials_like_proxy = self.dials_like_proxy;
         *self == other
     }
 }

@@ -135,11 +135,16 @@ impl Spec {
                 .all(|(one, other)| one.is_like(other))
     }
 
-    /// Keeps the rules for the image of `old`, unless its instances are replaced anyway. Earlier releases have stored
-    /// the short form with the rules of Apache Mesos, and only a rollout can find out whether it runs with Docker's.
-    pub fn keep_image_rules(&mut self, old: &Self) {
+    /// Keeps the rules of `old` for its image and for the address of its checks, unless its instances are replaced anyway.
+    /// Earlier releases have stored the short form with other rules, and only a rollout can find out whether it runs with today's.
+    pub fn keep_rules(&mut self, old: &Self) {
         if self.has_same_instances(old) {
             self.task.take_rules(&old.task);
+            if let Kind::Service(service) = &mut self.kind {
+                for (check, before) in service.health_checks.iter_mut().zip(old.health_checks()) {
+                    check.dials_like_proxy = before.dials_like_proxy;
+                }
+            }
         }
     }
 

@@ -78,6 +78,7 @@ impl ImageCheck {
             delay: Duration::ZERO,
             max_failures: 0,
             unhealthy_after: Some(failures.clamp(1, MAX_UNHEALTHY_AFTER)),
+            dials_like_proxy: false,
         })
     }
 }

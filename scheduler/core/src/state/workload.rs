@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use extensions::Extension;
+use extensions::ends::Details;
 use extensions::images::FilesId;
 use imbl::OrdMap;
 use messages::v1::TaskState;
@@ -239,6 +240,17 @@ pub struct Failure {
     pub time: Timestamp,
     /// The version that it ran.
     pub version: Version,
+    /// See [`Self::details`]. `None` in the records of releases up to 1.14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub details: Option<Details>,
+}
+
+impl Failure {
+    /// Returns the task's exit status, and the limit that it has run into.
+    pub fn details(&self) -> Details {
+        self.details
+            .unwrap_or_else(|| Details::from_words(&self.message))
+    }
 }
 
 /// Stores a state by its name, and an unknown one as an empty text.

@@ -23,6 +23,7 @@ fn gated(command: &str, count: u32) -> Spec {
         delay: Duration::ZERO,
         max_failures: 0,
         unhealthy_after: Some(3),
+        dials_like_proxy: false,
     };
     service(command, count, |it| it.health_checks.push(check))
 }

@@ -102,6 +102,7 @@ fn a_health_report_counts_while_another_container_still_starts() {
             delay: Duration::ZERO,
             max_failures: 1,
             unhealthy_after: None,
+            dials_like_proxy: false,
         };
         let mut spec = pod(&["one", "side"]);
         spec.kind = service("", 1, |it| it.health_checks.push(check)).kind;

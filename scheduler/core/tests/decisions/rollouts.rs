@@ -30,6 +30,7 @@ pub(crate) fn checked(command: &str, count: u32) -> Spec {
         delay: Duration::ZERO,
         max_failures: 2,
         unhealthy_after: None,
+        dials_like_proxy: false,
     };
     let mut spec = service(command, count, |it| it.health_checks.push(check));
     spec.task.ports.push(Port::default());

@@ -108,6 +108,7 @@ pub(super) fn timed(check: &Field<'_>, probe: Probe, checker: Checker) -> Health
         delay: seconds(&check.get("delaySeconds"), 15),
         max_failures: check.get("maxConsecutiveFailures").whole().unwrap_or(3),
         unhealthy_after: None,
+        dials_like_proxy: false,
     }
 }
 

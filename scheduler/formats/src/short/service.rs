@@ -171,6 +171,7 @@ fn health_check(check: &Field<'_>, index: usize, task: &Task) -> HealthCheck {
     let failures = failures.whole().unwrap_or(CHECK_FAILURES);
     let kills = check.get("kill").flag().unwrap_or(true);
     HealthCheck {
+        dials_like_proxy: task.proxied_port(&probe).is_some(),
         probe,
         checker: Checker::Any,
         grace: check.get("grace").duration().unwrap_or(CHECK_GRACE),

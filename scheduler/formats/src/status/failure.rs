@@ -1,5 +1,6 @@
 //! The last failure of a service or job.
 
+use extensions::ends::{Exit, Limit};
 use model::{AgentId, TaskId};
 use scheduler_core::state::Workload;
 use serde::{Deserialize, Serialize};
@@ -26,6 +27,9 @@ pub struct FailureStatus {
     /// Whether its agent's disk was full. Earlier releases don't send it.
     #[serde(default)]
     pub is_disk_full: bool,
+    /// The end of its command, if that is known. Releases up to 1.14 don't send it.
+    #[serde(default)]
+    pub exit: Option<Exit>,
 }
 
 /// Describes a workload's last failure.
@@ -38,7 +42,8 @@ pub(super) fn failure(workload: &Workload) -> Option<FailureStatus> {
         agent_id: Some(failure.agent_id.clone()),
         version: failure.version.to_string(),
         time: failure.time.to_string(),
-        is_disk_full: failure.is_disk_full(),
+        is_disk_full: failure.details().limit == Some(Limit::AgentDisk),
+        exit: failure.details().exit,
         message: format!(
             "on {}: {}",
             failure.host,

@@ -39,6 +39,8 @@ pub enum Seam<'a> {
     Checkpoint(&'a mut Changes),
     /// A folder that an agent deletes because its volume was destroyed.
     Erase(&'a mut PathBuf),
+    /// An agent's sync of the disk with the results of batches.
+    Sync,
     /// Notice from the containerizer to its agent that a container has ended.
     Exit,
     /// The version of a node in ZooKeeper that a write expects.

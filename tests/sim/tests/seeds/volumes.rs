@@ -22,10 +22,13 @@ use crate::events::Event;
 use crate::hosts::Scene;
 use crate::observer::{Mode, Observer};
 use crate::plan::millis;
+use crate::scheduler::Fact;
 use crate::seams::{Seam, Seams};
 
 /// Maximum time before a change has an effect, and then until its response, in milliseconds.
 const MAX_LATENCY: u64 = 300;
+/// Time that a sync of the results of batches takes.
+const SYNC_TIME: Duration = Duration::from_millis(40);
 /// Probability that a change fails.
 const FAILS: f64 = 0.03;
 
@@ -144,6 +147,19 @@ impl Disk for Volumes {
     fn remove(&self, path: PathBuf) -> Answer<()> {
         self.delete(&path);
         NoDisk.remove(path)
+    }
+
+    fn sync(&self, _: PathBuf) -> Answer<()> {
+        let disk = self.clone();
+        Box::pin(async move {
+            let began = disk.observer.now();
+            if disk.seams.pass(Seam::Sync) {
+                sleep(SYNC_TIME).await;
+                disk.observer
+                    .note(Event::Fact(Fact::Synced(disk.agent, began)));
+            }
+            Ok(())
+        })
     }
 
     fn create_volumes(&self, folders: Vec<VolumeFolder>) -> Answer<()> {

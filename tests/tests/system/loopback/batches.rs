@@ -138,10 +138,7 @@ fn output_is_found_after_a_restart_of_the_agent() {
     let mut run = mesos(&cluster, &[&batch[..], &["--output=out", command]].concat());
     assert_eq!(run.wait().code(), Some(1), "{}", run.printed());
     let text = run.printed();
-    assert!(
-        text.contains("command-3: it has removed its stdout"),
-        "{text}"
-    );
+    assert!(text.contains("command-3: its stdout is missing"), "{text}");
     let read = |name| fs::read_to_string(cluster.folder.path().join("out").join(name)).unwrap();
     assert_eq!(read("command-1.stdout"), "out1\n");
     assert!(read("command-3.stderr").contains("err3\n"));
@@ -372,18 +369,15 @@ fn a_drain_ends_while_the_client_is_away_and_its_results_are_kept() {
     gated.assert_each_ran_once();
 }
 
-/// A known failure: see tests/sim/known-failures.json.
 #[test]
-#[should_panic(expected = "a command that has succeeded must not run again")]
 fn a_success_counts_although_the_container_dies_before_it_is_reported() {
-    // The command's process disappears once its executor has collected the exit status.
-    const KILL_EXECUTOR: &str = "until read executor command < runs; do sleep 0.02; done
-        while [ -e /proc/$command ]; do sleep 0.02; done
+    const KILL_EXECUTOR: &str = "until read executor sandbox < runs; do sleep 0.02; done
+        until [ -s $sandbox/.mesos-successes-v1 ]; do sleep 0.02; done
         kill -9 $executor";
     let mut cluster = Cluster::start();
     let folder = cluster.folder.path().to_owned();
     let command = format!(
-        "cd {}; echo $PPID $$ >> runs; until [ -e gate ]; do sleep 0.02; done",
+        "cd {}; echo $PPID $MESOS_SANDBOX >> runs; until [ -e gate ]; do sleep 0.02; done",
         folder.display()
     );
     fs::write(folder.join("commands"), command).unwrap();

@@ -123,6 +123,7 @@ fn config(work: &Path) -> ContainerConfig {
         rules: Default::default(),
         image_user: None,
         image_settings: None,
+        has_result: false,
         task_data: Vec::new(),
         needs_personal_user: false,
         latest_link: None,

@@ -166,6 +166,7 @@ fn a_restarted_agent_records_its_tasks_again() {
     let mut world = World::registered();
     let container = start(&mut world, marked("t", 1));
     world.update("t", "t", v1::TaskState::TaskFinished, uuid(1));
+    world.input(crate::Input::ResultsSynced(Ok(())));
     let events = world.agent.take_result_events();
     let [
         ResultEvent::Started { task, .. },

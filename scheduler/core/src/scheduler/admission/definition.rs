@@ -180,7 +180,7 @@ impl Admission<'_> {
         let present = self.store.workload(name);
         let same = present.and_then(|it| version_with_same_instances(it, &spec));
         if let Some(same) = same {
-            spec.keep_image_rules(&same.spec);
+            spec.keep_rules(&same.spec);
         }
         let config = same.map_or(edits.version, |it| it.config);
         Ok(Revision {

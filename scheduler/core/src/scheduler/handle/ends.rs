@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use extensions::ends::{Details, LaunchStage};
 use messages::v1::TaskState;
 use model::task_state::TaskStateExt as _;
 
@@ -10,7 +11,7 @@ use crate::Timestamp;
 use crate::plan::{STABLE_UPTIME, delay_after_end};
 use crate::scheduler::Turn;
 use crate::scheduler::parts::{Failures, Store};
-use crate::scheduler::update::{LaunchStage, TerminalUpdate};
+use crate::scheduler::update::TerminalUpdate;
 use crate::spec::{Job, Restart};
 use crate::state::{
     Failure, FinishedInstance, FinishedRun, Goal, Instance, Owner, Phase, RunResult, Runs, Workload,
@@ -62,6 +63,7 @@ impl<'a> TaskEnd<'a> {
             (Goal::Stop | Goal::Wipe, _, _) => EndCause::Stopped,
             (Goal::Fail(reason), _, _) => {
                 update.message.clone_from(reason);
+                update.details = Details::default();
                 // A job has no health checks, so its launch has timed out.
                 update.is_interruption = instance.run.is_some();
                 EndCause::Failed
@@ -93,6 +95,7 @@ impl<'a> TaskEnd<'a> {
             state,
             message,
             stage: LaunchStage::MayHaveRun,
+            details: Details::default(),
             is_interruption: true,
             is_own_exit: false,
             is_from_agent: false,
@@ -150,6 +153,7 @@ impl<'a> TaskEnd<'a> {
                 host: instance.agent.host.clone(),
                 state: Some(self.update.state),
                 message: self.update.message.clone(),
+                details: Some(self.update.details),
                 time: turn.now,
                 version: instance.version,
             });

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use extensions::ends::LaunchStage;
 use messages::v1::TaskState;
 use model::TaskId;
 
@@ -10,7 +11,7 @@ use super::{health, images, pods, probes, restore, runs, volume_mounts};
 use crate::Timestamp;
 use crate::event::Event;
 use crate::scheduler::parts::{Agents, Failures, Session, Store};
-use crate::scheduler::update::{LaunchStage, Update};
+use crate::scheduler::update::Update;
 use crate::scheduler::{Effect, TaskRef, Turn};
 use crate::spec::{Restart, Service};
 use crate::state::{Acknowledgement, Goal, Instance, Phase};
@@ -53,7 +54,7 @@ pub(crate) fn received(
     }
     // A launch that got lost around an outage may never have left the scheduler. It says nothing about its agent.
     let may_be_unsent =
-        update.stage == LaunchStage::NotDelivered && store.is_unconfirmed(&update.task_id);
+        update.stage() == LaunchStage::NotDelivered && store.is_unconfirmed(&update.task_id);
     // An agent's update may have waited through the outage. Only the master's own are certain to be the latest.
     if update.uuid.is_none() || update.has_ended() {
         store.set_unconfirmed(&update.task_id, false);
@@ -61,6 +62,7 @@ pub(crate) fn received(
     // The master has forgotten the agent, which may still run the task.
     if update.state == TaskState::TaskUnknown && workload.needs_proof_of_end(&old) {
         update.state = TaskState::TaskUnreachable;
+        update.end = None;
     }
 
     if let TaskState::TaskStarting | TaskState::TaskRunning | TaskState::TaskFinished = update.state

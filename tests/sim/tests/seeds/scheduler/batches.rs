@@ -58,9 +58,21 @@ fn stores_no_progress(seam: Seam<'_>, memory: &mut Memory) -> Fate {
     agents_tell_nothing(seam, memory)
 }
 
+fn agents_never_sync(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    if matches!(seam, Seam::Sync) {
+        Fate::Vanishes
+    } else {
+        Fate::Passes
+    }
+}
+
 #[test]
 fn planted_bugs_are_found() {
-    let bugs: [(Bug, bool); 2] = [(agents_tell_nothing, true), (stores_no_progress, false)];
+    let bugs: [(Bug, bool); 3] = [
+        (agents_tell_nothing, true),
+        (stores_no_progress, false),
+        (agents_never_sync, false),
+    ];
     let found = crate::in_parallel(&bugs, |(bug, has_restore)| {
         let mut suitable =
             (0..SEEDS).filter(|seed| Plan::with_batches(*seed).has_restore() == *has_restore);

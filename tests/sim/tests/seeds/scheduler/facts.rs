@@ -91,6 +91,8 @@ pub enum Fact {
     SlowWrite(Duration),
     /// An agent's machine has lost its power.
     PowerLost(usize),
+    /// An agent's disk has all that was written before this time.
+    Synced(usize, Duration),
     /// An agent's machine stands still.
     Frozen(usize),
     /// All launches fail on an agent for a time.

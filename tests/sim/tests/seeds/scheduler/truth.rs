@@ -752,6 +752,7 @@ impl Truth {
                 self.stops.insert(stop.task.clone(), decision);
             }
             Fact::SuccessReported(task) => _ = self.reported.insert(task.clone()),
+            Fact::Synced(..) => {}
             Fact::Exported => self.exported = now,
             Fact::Copying(from, to) => {
                 let copy = VolumeCopy {

@@ -170,7 +170,7 @@ fn a_program_submits_scripts_and_asks_for_them_by_their_ids() {
         for end in 0 7 long long; do mesos submit job.sh "a'b c" $end >> ids; done; rm job.sh
         set -- $(cat ids); [ $# = 4 ]
         mesos wait $1; mesos logs $1; mesos wait $2 || echo "status $?"
-        echo $(mesos status --word $@); mesos kill $2 $3 $4; echo $(mesos status --word $@)
+        echo $(mesos status --word $@); $0-kill $2 $3 $4; echo $(mesos status --word $@)
         mesos status $2 --json | tr -d ' \n'"#;
     let texts = [
         "#SBATCH lines have no effect",
@@ -182,6 +182,19 @@ fn a_program_submits_scripts_and_asks_for_them_by_their_ids() {
     ];
     check(&site, script, 0, &texts);
     check(&site, "mesos status --word nothing", 1, &["unknown"]);
+    check(
+        &site,
+        "mesos status --unknown-as-failed --word nothing",
+        0,
+        &["failed"],
+    );
+    let doubts = ["no #! line", "$SLURM_ARRAY_TASK_ID is empty"];
+    check(
+        &site,
+        "echo 'echo $SLURM_ARRAY_TASK_ID' | mesos submit -",
+        0,
+        &doubts,
+    );
     check(&site, "mesos submit missing.sh", 1, &["missing.sh"]);
     check(
         &site,
@@ -264,4 +277,50 @@ fn results_are_not_given_up_or_replaced_unawares() {
     }
     let keep = "mesos run --detach --name=a --keep=30 true";
     check(&site, keep, 1, &["as in 30d"]);
+}
+
+#[test]
+fn the_output_of_a_batch_is_never_rotated() {
+    let site = ServiceCluster::with_agent_flags(28800, &["--max_container_log_size=1KB"]);
+    let script = r#"command='seq 10000; touch $DIR/printed-{}; until [ -e $DIR/gate ]; do sleep 0.1; done'
+        mesos run --env=DIR=$PWD --array=1-2 --share-executors --output=out "$command" & attached=$!
+        mesos run --env=DIR=$PWD --array=3 --detach --name=long "$command"
+        until [ $(ls | grep -c printed) = 3 ]; do sleep 0.1; done
+        printf '%s\n' 'job: later' "command: seq 10000; until [ -e stdout.1 ]; do sleep 0.1; done; touch $PWD/gate" | mesos deploy - --no-wait
+        wait $attached; mesos logs long --follow --output=out
+        echo $(cat out/*.stdout | wc -l) lines"#;
+    check(&site, script, 0, &["30000 lines"]);
+}
+
+#[test]
+fn a_failure_has_the_exit_code_that_a_shell_would_report() {
+    let site = ServiceCluster::start(28900);
+    // With a limit on its files, the executor can't write the output, as on a full disk.
+    let script = r#"printf '%s\n' 'kill -SEGV $$' true 'prlimit --pid=$PPID --fsize=1000; exec yes' > list
+        mesos run --detach --name=ends --commands=list
+        for number in 1 2 3; do mesos wait ends:$number || echo "$number gives $?"; done
+        mesos logs ends --output=out || cut -f 1,4,5 out/commands.tsv"#;
+    let texts = [
+        "1 gives 139",
+        "3 gives 1\n",
+        "could not write its output: File too large",
+        "1\tfailed\t139\n2\tdone\t0\n3\tfailed\t-",
+    ];
+    check(&site, script, 0, &texts);
+}
+
+#[test]
+fn a_missing_result_is_lost_and_any_command_can_be_repeated() {
+    let site = ServiceCluster::start(29000);
+    let script = r#"mesos run --detach --name=work --array=1-2 --env=DIR=$PWD 'echo {} | tee -a $DIR/runs; echo $PWD > $DIR/sandbox-{}'
+        mesos wait work; rm $(cat sandbox-1)/stdout
+        ! mesos logs work --output=out; mesos status work; mesos trigger work; mesos logs work --output=out
+        mesos trigger work; mesos trigger work:2
+        echo ran $(sort runs) and printed $(cat out/*.stdout)"#;
+    let texts = [
+        "0 failed, 1 lost",
+        "`mesos trigger work:NUMBER`",
+        "ran 1 1 2 2 and printed 1 2",
+    ];
+    check(&site, script, 0, &texts);
 }

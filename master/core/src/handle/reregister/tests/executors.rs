@@ -151,7 +151,7 @@ fn updates_of_earlier_tasks_do_not_confirm_a_new_executor() {
 }
 
 #[test]
-fn killing_an_unknown_task_keeps_its_executor() {
+fn an_end_that_says_nothing_about_the_executor_keeps_it() {
     let (mut world, agent, framework) = crossed_launch();
     let killed = (Reason::ExecutorTerminated, 1);
     let effects = over(&mut world, &agent, &framework, killed);
@@ -222,9 +222,7 @@ fn executors_after(words: &str) -> usize {
     frameworks.get(&framework).unwrap().executors().len()
 }
 
-/// A known failure: see tests/sim/known-failures.json.
 #[test]
-#[should_panic(expected = "the master keeps the executor of a refused launch")]
 fn an_executor_is_removed_if_its_only_launch_was_refused() {
     let executors = executors_after("Master wants to launch executor, but one already exists");
     assert_eq!(
@@ -233,9 +231,7 @@ fn an_executor_is_removed_if_its_only_launch_was_refused() {
     );
 }
 
-/// A known failure: see tests/sim/known-failures.json.
 #[test]
-#[should_panic(expected = "the master keeps the executor of a lost launch that was killed")]
 fn an_executor_is_removed_if_its_only_launch_was_lost_and_killed() {
     let executors = executors_after("Cannot find executor");
     assert_eq!(

@@ -1,5 +1,6 @@
 //! A detached batch ends without a human, and none of its commands fails for the cluster's faults. No command runs twice
-//! at once, and none that has finished runs again, while its agent can be reached. "Done" means that it has finished.
+//! at once, and none that has finished runs again, while its agent can be reached. "Done" means that it has finished,
+//! and that no power cut has come between its end and a sync of its agent's disk.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -34,6 +35,17 @@ struct Task {
     container: String,
     started: Duration,
     runs: bool,
+    result: ResultFiles,
+}
+
+/// The place of a task's result.
+#[derive(Clone, Copy, PartialEq)]
+enum ResultFiles {
+    Unwritten,
+    /// Only in the machine's memory, since this time.
+    Cached(Duration),
+    Synced,
+    LostInPowerCut,
 }
 
 fn command_of(task: &TaskId) -> &str {
@@ -92,6 +104,14 @@ impl Batches {
                     "{name} is shown as done by {task:?}, which has never run"
                 ))
             }
+            State::Done
+                if (task.as_ref().and_then(|id| self.tasks.get(id.as_str())))
+                    .is_some_and(|task| task.result == ResultFiles::LostInPowerCut) =>
+            {
+                Some(format!(
+                    "{name} is shown as done, although a power cut has lost its result"
+                ))
+            }
             State::Done => self.done.insert(name.clone(), batch).and(None),
             _ => None,
         })
@@ -117,6 +137,15 @@ impl Batches {
             }
         }
         None
+    }
+
+    /// Moves the results that an agent has had in its memory since `time` or longer.
+    fn move_cached(&mut self, agent: usize, time: Duration, to: ResultFiles) {
+        for task in self.tasks.values_mut().filter(|task| task.agent == agent) {
+            if matches!(task.result, ResultFiles::Cached(since) if since <= time) {
+                task.result = to;
+            }
+        }
     }
 
     fn stop(&mut self, is_stopped: impl Fn(&Task) -> bool) {
@@ -149,16 +178,31 @@ impl Rule for Batches {
                         container,
                         started,
                         runs: true,
+                        result: ResultFiles::Unwritten,
                     },
                 );
                 return broken;
             }
             Event::Said {
-                container, state, ..
-            } if state.is_terminal() => self.stop(|it| it.container == *container),
+                container,
+                task,
+                state,
+                ..
+            } if state.is_terminal() => {
+                self.stop(|it| it.container == *container);
+                if let Some(task) = self.tasks.get_mut(task) {
+                    task.result = ResultFiles::Cached(truth.now);
+                }
+            }
             Event::Exited { container, .. } => self.stop(|it| it.container == *container),
             Event::Fact(Fact::SuccessReported(task)) => _ = self.finished.insert(task.clone()),
-            Event::Fact(Fact::PowerLost(agent)) => _ = self.away.insert(*agent, truth.now),
+            Event::Fact(Fact::Synced(agent, began)) => {
+                self.move_cached(*agent, *began, ResultFiles::Synced)
+            }
+            Event::Fact(Fact::PowerLost(agent)) => {
+                self.away.insert(*agent, truth.now);
+                self.move_cached(*agent, truth.now, ResultFiles::LostInPowerCut);
+            }
             Event::Fact(Fact::Unreachable(id) | Fact::MarkedGone(id)) => {
                 self.away
                     .extend(truth.agent_ids.get(id).map(|it| (*it, truth.now)));
