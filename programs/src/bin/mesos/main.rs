@@ -22,6 +22,8 @@ const PROGRAMS: &[Program] = &[
     ("mesos-execute", cli::execute::main),
     ("mesos-fetcher", fetcher::main),
     ("mesos-jobs", frameworks::jobs_main),
+    // For workflow engines, whose command for cancelling is a single word.
+    ("mesos-kill", cli::commands::main),
     ("mesos-local", cli::local::main),
     ("mesos-master", master::main),
     ("mesos-proxy", scheduler::proxy::main),

@@ -22,6 +22,13 @@ rule square:
     shell: "[ {wildcards.number} != 3 -o -e fixed ]; echo $(({wildcards.number} ** 2)) $(id -un) > {output}"
 "#;
 
+/// Its job needs a program in the user's `PATH`, and ends only if it is cancelled.
+const SLOW_SNAKEFILE: &str = r#"
+rule slow:
+    output: "never"
+    shell: "nap infinity"
+"#;
+
 const DASK_PROGRAM: &str = r#"
 if __name__ == "__main__":
     from dask.distributed import Client
@@ -98,6 +105,16 @@ fn snakemake_and_dask_run_in_a_members_own_folder() {
         server.run("cat /srv/work/sum"),
         "1 asmith\n4 asmith\n9 asmith"
     );
+
+    write("Snakefile", SLOW_SNAKEFILE);
+    let script = format!(
+        "mkdir bin; cp /bin/sleep bin/nap; export PATH=$PWD/bin:$PATH; set -m
+        {PYTHON} -m snakemake --profile profile --seconds-between-status-checks 600 > printed 2>&1 &
+        until pgrep -x nap && grep 'external jobid' printed; do sleep 0.2; done
+        kill -INT %1; wait %1"
+    );
+    as_ann(server, &script, false);
+    server.wait_until("! pgrep -x nap");
 
     write("sum.py", &(manual_block("python") + DASK_PROGRAM));
     let printed = as_ann(server, &format!("{PYTHON} sum.py"), true);
