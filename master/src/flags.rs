@@ -156,6 +156,9 @@ const FLAGS: &[Flag] = &[
     Flag::bool("team_shares", "Apply default limits to what a team's quota omits, and enforce\n\
          its limit of disk space. With --preemption, a starved team also preempts.")
         .default("false"),
+    Flag::duration("fair_share_timeout", "Time for which a team waits for its fair share before it preempts. Tasks that\n\
+         reach their time limits within this time are left alone.")
+        .default("5mins"),
     Flag::bool("publish_per_framework_metrics", "Publish separate metrics for each framework.")
         .default("true"),
     Flag::text(

@@ -70,6 +70,11 @@ impl SchedulerDriver {
         self.send_claims();
     }
 
+    /// Returns the master's latest word on the framework's [turn](ClaimReport::turn).
+    pub const fn turn(&self) -> Option<f64> {
+        self.claimer.report.turn
+    }
+
     /// Sends the claims if that is due. If the call fails, the master's next event brings another attempt.
     pub(super) fn send_claims(&mut self) {
         if !self.claimer.is_unsent

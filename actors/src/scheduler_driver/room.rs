@@ -2,7 +2,7 @@
 
 use messages::v1::{AgentId, ExecutorId, FrameworkId, Offer, Resource};
 use model::resources::{Reservation, Value, ValueRef};
-use model::{Resources, Role};
+use model::{Quantities, Resources, Role};
 
 /// The resources of an offer that no task uses yet.
 ///
@@ -27,6 +27,8 @@ pub struct Room {
     executors: Vec<ExecutorId>,
     left: Resources,
     role: Role,
+    /// The whole offer, and the fraction of it that the framework should use.
+    turn: Option<(Quantities, f64)>,
 }
 
 impl Room {
@@ -41,7 +43,24 @@ impl Room {
             executors: offer.executor_ids.clone(),
             left,
             role: role.clone(),
+            turn: None,
         }
+    }
+
+    /// Notes the framework's [turn](model::claims::ClaimReport::turn), before any task is placed.
+    #[must_use]
+    pub fn with_turn(mut self, turn: Option<f64>) -> Self {
+        self.turn = turn.map(|fraction| (self.left.quantities(), fraction));
+        self
+    }
+
+    /// Returns whether the tasks so far have used the turn, and have left something for others. Then place no more,
+    /// and launch them with `refuse_seconds` of zero. The allocator offers the rest to whoever has the least.
+    pub fn is_turn_over(&self) -> bool {
+        self.turn.as_ref().is_some_and(|(offered, turn)| {
+            let used = (offered.clone() - &self.left.quantities()).largest_fraction_of(offered);
+            used > 0.0 && (*turn..1.0).contains(&used)
+        })
     }
 
     /// Returns the agent that the resources belong to.
@@ -114,6 +133,29 @@ impl Room {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_turn_has_one_task_at_least_and_ends_only_if_something_is_left() {
+        let role = Role::any();
+        let resources = |text| Resources::parse(text, &role).unwrap();
+        for (offered, turn, expected) in [
+            ("cpus:8;mem:999", None, (8, false)),
+            ("cpus:8;mem:999", Some(0.5), (4, true)),
+            ("cpus:8;mem:999", Some(0.0), (1, true)),
+            ("cpus:1;mem:999", Some(0.5), (1, false)),
+        ] {
+            let offer = Offer {
+                resources: resources(offered).to_proto(),
+                ..Offer::default()
+            };
+            let mut room = Room::of(&offer, &role).with_turn(turn);
+            let mut tasks = 0;
+            while !room.is_turn_over() && room.take(&resources("cpus:1;mem:32")).is_some() {
+                tasks += 1;
+            }
+            assert_eq!((tasks, room.is_turn_over()), expected);
+        }
+    }
 
     #[test]
     fn a_role_takes_its_reserved_resources_first() {

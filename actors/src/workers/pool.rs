@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use messages::v1::environment::Variable;
 use messages::v1::{
-    AgentId, CommandInfo, FrameworkId, Offer, Task, TaskId, TaskInfo, TaskState, TaskStatus,
+    AgentId, CommandInfo, Filters, FrameworkId, Offer, Task, TaskId, TaskInfo, TaskState,
+    TaskStatus,
 };
 use model::Role;
 use model::claims::{ClaimReport, ClaimState, Claims};
@@ -108,14 +109,14 @@ impl Pool {
     }
 
     /// Spreads the lacking workers evenly over offers. Returns the tasks for each offer, with their numbers.
-    fn place(&mut self, offers: &[Offer]) -> Vec<Vec<(usize, TaskInfo)>> {
-        let mut rooms: Vec<_> = offers.iter().map(|it| Room::of(it, &self.role)).collect();
-        let (mut tasks, mut lacking) = (vec![Vec::new(); offers.len()], self.lacking());
+    fn place(&mut self, rooms: &mut [Room]) -> Vec<Vec<(usize, TaskInfo)>> {
+        let (mut tasks, mut lacking) = (vec![Vec::new(); rooms.len()], self.lacking());
         loop {
             let before = lacking;
             for (room, tasks) in rooms.iter_mut().zip(&mut tasks) {
                 let number = self.last_number + 1;
                 if lacking > 0
+                    && !room.is_turn_over()
                     && let Some(task) = self.task(number, room)
                 {
                     tasks.push((number, task));
@@ -280,11 +281,16 @@ impl Scheduler for Pool {
 
     fn offers(&mut self, mut offers: Vec<Offer>, driver: &mut Driver<'_>) {
         offers.retain(|offer| self.paused.values().all(|it| *it != offer.agent_id));
-        let placed = self.place(&offers);
-        for (offer, placed) in offers.into_iter().zip(placed) {
+        let room = |offer| Room::of(offer, &self.role).with_turn(driver.turn());
+        let mut rooms: Vec<_> = offers.iter().map(room).collect();
+        let placed = self.place(&mut rooms);
+        for ((offer, room), placed) in offers.into_iter().zip(rooms).zip(placed) {
+            let filters = room.is_turn_over().then_some(Filters {
+                refuse_seconds: Some(0.0),
+            });
             let (numbers, tasks): (Vec<_>, Vec<_>) = placed.into_iter().unzip();
             let ids: Vec<_> = tasks.iter().map(|it| it.task_id.value.clone()).collect();
-            if !ids.is_empty() && driver.launch(vec![offer.id], tasks, None).is_ok() {
+            if !ids.is_empty() && driver.launch(vec![offer.id], tasks, filters).is_ok() {
                 info!("launching {} on {}", ids.join(", "), offer.hostname);
                 let worker = |number| PooledWorker {
                     number,

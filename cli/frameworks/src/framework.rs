@@ -84,6 +84,8 @@ pub struct Framework<P: Plan> {
     /// Time of the last kill of each unwanted task.
     killed: BTreeMap<String, Duration>,
     is_suppressed: bool,
+    has_claim: bool,
+    has_reported_claim: bool,
     throttle: Throttle,
     /// The number of waiting tasks by name, when offers were last considered.
     waiting: BTreeMap<String, usize>,
@@ -154,6 +156,8 @@ impl<P: Plan> Framework<P> {
             waiting: BTreeMap::new(),
             killed: BTreeMap::new(),
             is_suppressed: false,
+            has_claim: false,
+            has_reported_claim: false,
             throttle: Throttle::default(),
             reported_waiting: BTreeSet::new(),
             is_connected: false,

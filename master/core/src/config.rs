@@ -37,6 +37,8 @@ pub struct Config {
     pub max_preemption_grace: Option<Duration>,
     /// `--team_shares`: whether teams have default limits, and get their fair shares by preemption.
     pub team_shares: bool,
+    /// `--fair_share_timeout`: the time for which a team waits before it preempts for its fair share.
+    pub fair_share_timeout: Duration,
     /// `--registry_gc_interval`.
     pub registry_gc_interval: Duration,
     /// `--registry_max_agent_age`, also for removed frameworks.
@@ -100,6 +102,7 @@ impl Default for Config {
             preemption: false,
             max_preemption_grace: None,
             team_shares: false,
+            fair_share_timeout: Duration::from_secs(300),
             registry_gc_interval: Duration::from_secs(15 * 60),
             registry_max_agent_age: Duration::from_secs(14 * 24 * 60 * 60),
             registry_max_agent_count: 100 * 1024,

@@ -13,7 +13,7 @@ use model::ids::{AgentId, FrameworkId, OfferId};
 use runtime_core::{Env, Time};
 
 use crate::agents::Agents;
-use crate::claims::{Claimant, Holds};
+use crate::claims::{Claimant, Holds, Starvation};
 use crate::config::Config;
 use crate::confinement::TaskLogins;
 use crate::connection::{Connection, Outcome};
@@ -50,6 +50,7 @@ pub struct Master {
     pub(crate) offers: Offers,
     pub(crate) inverse_offers: InverseOffers,
     pub(crate) claimants: BTreeMap<FrameworkId, Claimant>,
+    pub(crate) starvation: Starvation,
     /// Number of the claims of all claimants.
     pub(crate) open_claims: usize,
     pub(crate) holds: Holds,
@@ -104,6 +105,7 @@ impl Master {
             offers: Offers::default(),
             inverse_offers: InverseOffers::default(),
             claimants: BTreeMap::new(),
+            starvation: Starvation::default(),
             open_claims: 0,
             holds: Holds::default(),
             sweeps: Sweeps::default(),

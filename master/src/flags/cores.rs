@@ -63,6 +63,7 @@ pub(super) fn master(
             .filter(|it| !it.is_zero()),
         preemption: flags.get("preemption")?,
         team_shares: flags.get("team_shares")?,
+        fair_share_timeout: flags.get("fair_share_timeout")?,
         max_preemption_grace: flags.get("max_preemption_grace")?,
         team_frameworks: flags.get("team_frameworks")?,
         registry_gc_interval: flags.get("registry_gc_interval")?,

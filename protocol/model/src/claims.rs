@@ -5,6 +5,7 @@
 //! expire. Apache's master drops the first message, and so never gets another.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use messages::v1;
 use serde::{Deserialize, Serialize};
@@ -17,7 +18,7 @@ pub const ADDRESS: &str = "@claims";
 /// The label with which a task, by the value `true`, lets the master kill it for an urgent claim.
 pub const PREEMPTIBLE_LABEL: &str = "mesos.preemptible";
 
-/// The label with which a task, by the value `true`, says that it repeats a preempted one. The master chooses it last.
+/// The label with which a task, by the value `true`, says that it repeats a preempted one. Only a master of 1.14 reads it.
 pub const REPEATED_LABEL: &str = "mesos.repeats_preempted";
 
 /// The label of a preempted task's last status. Its value has words for the task that gets the room.
@@ -92,6 +93,10 @@ pub struct ClaimReport {
     pub error: Option<String>,
     /// Whether the master knows [`Claim::max_seconds`]. One of release 1.13 refuses claims with it.
     pub backfills: bool,
+    /// The fraction of each offer that the framework should use, while others wait for their fair shares too. It
+    /// should return the rest without a filter.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub turn: Option<f64>,
 }
 
 /// The progress of the first task of a claim.
@@ -104,7 +109,7 @@ pub struct ClaimStatus {
     pub message: String,
 }
 
-/// The progress of a claim. It holds room only in the first three states.
+/// The progress of a claim. It holds no room beyond the first three states.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -202,6 +207,11 @@ pub fn is_claimable(resource: &Resource, role: &Role) -> bool {
         && !resource.is_revocable()
         && resource.disk().is_none()
         && resource.reservations().iter().all(|it| it.labels.is_none())
+}
+
+/// Words the longest time of a wait. It has whole minutes, so that a status doesn't change every second.
+pub fn within(time: Duration) -> String {
+    format!("within {} min", time.as_secs().div_ceil(60).max(1))
 }
 
 /// Returns whether a label has the value `true`.

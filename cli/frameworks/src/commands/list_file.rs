@@ -73,14 +73,20 @@ impl<'a> ListFile<'a> {
     }
 
     fn decode(&self) -> io::Result<TextFile> {
-        let source: Box<dyn Read> = match self.copy {
-            None if self.path == Path::new("-") => Box::new(io::stdin()),
-            copy => Box::new(File::open(copy.unwrap_or(self.path))?),
-        };
         let max_bytes = if self.is_detached {
             MAX_DETACHED_FILE_BYTES
         } else {
             MAX_FILE_BYTES
+        };
+        let source: Box<dyn Read> = match self.copy {
+            None if self.path == Path::new("-") => Box::new(io::stdin()),
+            copy => {
+                let file = File::open(copy.unwrap_or(self.path))?;
+                if file.metadata()?.len() > max_bytes as u64 {
+                    return Err(self.too_large());
+                }
+                Box::new(file)
+            }
         };
         let mut bytes = Vec::new();
         source.take(max_bytes as u64 + 1).read_to_end(&mut bytes)?;

@@ -82,7 +82,7 @@ impl Batch {
             resources: free.unwrap().to_proto(),
             ..Offer::default()
         };
-        let assigned = self.state.assign(vec![offer], &Role::any(), self.now);
+        let assigned = self.state.assign(vec![offer], &Role::any(), None, self.now);
         assigned.launches.into_iter().flat_map(|it| it.1).collect()
     }
 

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use model::claims::{AgentSet, Claim, Claims};
+use model::claims::{AgentSet, Claim, ClaimReport, ClaimState, Claims};
 use runtime::Context;
+use tracing::warn;
 
 use super::Framework;
 use crate::plan::Plan;
@@ -16,6 +17,11 @@ const MAX_CLAIMED: usize = 100;
 
 impl<P: Plan> Framework<P> {
     pub(super) fn claim_share(&mut self, context: &mut Context<'_, Self>) {
+        self.update_claim(context);
+        context.after(CLAIM_INTERVAL, Self::claim_share);
+    }
+
+    pub(super) fn update_claim(&mut self, context: &Context<'_, Self>) {
         let mut waiting = self
             .state
             .plan
@@ -29,7 +35,18 @@ impl<P: Plan> Framework<P> {
             claim.max_seconds = longest.and_then(|it| it.as_secs().try_into().ok());
             Claims::default().with("commands", claim)
         });
+        self.has_claim = claims.is_some();
         self.driver.set_claims(claims.unwrap_or_default());
-        context.after(CLAIM_INTERVAL, Self::claim_share);
+    }
+
+    /// Tells the user of a batch that runs nothing whom it waits for, once.
+    pub(super) fn report_claim(&mut self, report: &ClaimReport) {
+        let mut statuses = report.claims.values();
+        if let Some(status) = statuses.find(|status| status.state == ClaimState::Waiting)
+            && self.state.tasks.is_empty()
+            && !std::mem::replace(&mut self.has_reported_claim, true)
+        {
+            warn!("the batch waits for room: {}", status.message);
+        }
     }
 }

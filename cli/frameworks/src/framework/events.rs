@@ -2,6 +2,7 @@
 
 use actors::scheduler_driver::{Refusal, SchedulerActor, SchedulerDriver};
 use messages::v1::{AgentId, FrameworkId, Offer, TaskId, TaskState, TaskStatus};
+use model::claims::ClaimReport;
 use model::task_state::TaskStateExt as _;
 use runtime::Context;
 use scheduler_batch::{DETAILS_TIMEOUT, is_end_without_details};
@@ -81,6 +82,12 @@ impl<P: Plan> SchedulerActor for Framework<P> {
             return;
         }
         self.apply(&status, context);
+    }
+
+    fn claims_reported(&mut self, report: ClaimReport, _: &mut Context<'_, Self>) {
+        if P::IS_BATCH {
+            self.report_claim(&report);
+        }
     }
 
     fn refused(&mut self, refusal: &Refusal, context: &mut Context<'_, Self>) {

@@ -91,7 +91,9 @@ impl<P: Plan> Framework<P> {
 
     pub(super) fn use_offers(&mut self, offers: Vec<Offer>, context: &mut Context<'_, Self>) {
         let too_small = self.too_small(&offers, context.wall_time());
-        let assigned = self.state.assign(offers, &self.role, context.wall_time());
+        let assigned =
+            self.state
+                .assign(offers, &self.role, self.driver.turn(), context.wall_time());
         // Store the tasks before launching them. After a crash in between, reconciliation finds
         // that they don't exist. In the opposite order, they would run twice.
         if self.record(assigned.entries, context).is_none() {
@@ -100,7 +102,16 @@ impl<P: Plan> Framework<P> {
         self.throttle.has_launched = !assigned.launches.is_empty();
         self.report_waiting(&assigned.waiting);
         for (offer, infos) in assigned.launches {
-            self.launch(offer, infos, context);
+            let timeout = if assigned.shared.contains(&offer) {
+                Duration::ZERO
+            } else {
+                REFUSE_TIMEOUT
+            };
+            self.launch(offer, infos, timeout, context);
+        }
+        // A claim for a command that runs already would preempt for nothing.
+        if self.has_claim {
+            self.update_claim(context);
         }
         if !too_small.is_empty() {
             // If this fails, they are still held.
@@ -145,15 +156,19 @@ impl<P: Plan> Framework<P> {
     }
 
     /// Launches tasks that are already stored. Removes them again if the call fails.
-    fn launch(&mut self, offer: OfferId, tasks: Vec<TaskInfo>, context: &mut Context<'_, Self>) {
+    fn launch(
+        &mut self,
+        offer: OfferId,
+        tasks: Vec<TaskInfo>,
+        timeout: Duration,
+        context: &mut Context<'_, Self>,
+    ) {
         let ids: Vec<_> = tasks
             .iter()
             .map(|task| task.task_id.value.clone())
             .collect();
         info!(?ids, "launching tasks");
-        let launched = self
-            .driver
-            .launch(vec![offer], tasks, filters(REFUSE_TIMEOUT));
+        let launched = self.driver.launch(vec![offer], tasks, filters(timeout));
         if let Err(error) = launched {
             warn!(%error, "cannot launch");
             let lost = Ended::Lost {

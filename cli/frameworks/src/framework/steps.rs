@@ -19,6 +19,8 @@ pub(crate) struct Assignment {
     /// The records to store before the launches.
     pub(crate) entries: Vec<Entry>,
     pub(crate) launches: Vec<(OfferId, Vec<TaskInfo>)>,
+    /// The offers whose rest is left to others who wait.
+    pub(super) shared: Vec<OfferId>,
     /// The tasks for which no offer has room. Of a batch, only the first.
     pub(super) waiting: Vec<Run>,
 }
@@ -42,9 +44,15 @@ impl<P: Plan> State<P> {
     }
 
     /// Places the wanted tasks on offers, and adds them to the state.
-    pub(crate) fn assign(&mut self, offers: Vec<Offer>, role: &Role, now: Duration) -> Assignment {
+    pub(crate) fn assign(
+        &mut self,
+        offers: Vec<Offer>,
+        role: &Role,
+        turn: Option<f64>,
+        now: Duration,
+    ) -> Assignment {
         let placement = |offer| Placement {
-            room: Room::of(offer, role),
+            room: Room::of(offer, role).with_turn(turn),
             offer,
             runs: Vec::new(),
         };
@@ -67,7 +75,10 @@ impl<P: Plan> State<P> {
             ..Assignment::default()
         };
         placements.retain(|it| !it.runs.is_empty());
-        for Placement { offer, runs, .. } in placements {
+        for Placement { offer, runs, room } in placements {
+            assigned
+                .shared
+                .extend(room.is_turn_over().then(|| offer.id.clone()));
             let mut infos = Vec::new();
             for (run, resources) in runs {
                 let id = tasks.add(&run.name, offer, now);
@@ -114,6 +125,9 @@ struct Placement<'a> {
 impl Placement<'_> {
     /// Places a task on the offer. Returns whether it fits.
     fn take(&mut self, run: &Run) -> bool {
+        if self.room.is_turn_over() {
+            return false;
+        }
         let Some(resources) = self.room.take(run.needs.resources()) else {
             return false;
         };
@@ -174,7 +188,7 @@ mod tests {
                 resources: Resources::parse(&free, &Role::any()).unwrap().to_proto(),
                 ..Offer::default()
             };
-            let mut assigned = state.assign(vec![offer], &Role::any(), now);
+            let mut assigned = state.assign(vec![offer], &Role::any(), None, now);
             running.extend(assigned.launches.into_iter().flat_map(|it| it.1));
             let status = TaskStatus {
                 task_id: running.pop_front().unwrap().task_id,

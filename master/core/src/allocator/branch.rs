@@ -5,7 +5,7 @@ use model::{FrameworkId, Role};
 
 /// Frameworks that have one fair share together, however many they are.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Branch {
+pub(crate) enum Branch {
     /// Those in a role and below it.
     Role(Role),
     /// Those in exactly this role. They compete with the roles below it.
@@ -27,12 +27,8 @@ impl Branch {
         path
     }
 
-    pub(crate) fn contains(&self, role: &Role, framework: &FrameworkId) -> bool {
-        match self {
-            Self::Role(own) => role.is_within(own),
-            Self::Own(own) => role == own,
-            Self::Person(seal) => seal_in(framework.as_str()) == Some(seal),
-            Self::Framework(own) => framework == own,
-        }
+    /// Returns whether both are roles with the same parent.
+    pub(crate) fn is_sibling_role_of(&self, other: &Self) -> bool {
+        matches!((self, other), (Self::Role(one), Self::Role(other)) if one.ancestors().next() == other.ancestors().next())
     }
 }

@@ -12,7 +12,7 @@ use super::agents::Agent;
 use super::kept_quota::KeptQuota;
 use super::marks::Clients;
 use super::messages::{Earmark, UpdateEarmarks, UpdateUrgentNeeds};
-use super::offering::{Left, Offering};
+use super::offering::Offering;
 use super::roles::ClientKey;
 use super::slots::Slot;
 
@@ -33,7 +33,6 @@ impl Earmarks {
     }
 
     /// Returns the free resources that earlier earmarks keep from a claimant, or that all keep from other frameworks.
-    /// Those with a scope don't count here.
     /// The amounts in `spared` stay free in any case. Returns `None` if the agent has no earmarks.
     pub(super) fn withheld_from(
         &self,
@@ -44,7 +43,7 @@ impl Earmarks {
         let earmarks = self.by_agent.get(&agent.id)?.iter();
         let mut rest = agent.available().clone();
         let earlier = earmarks.take_while(|it| Some(&it.framework_id) != framework);
-        for earmark in earlier.filter(|it| it.scope.is_none()) {
+        for earmark in earlier.filter(|earmark| !earmark.is_quota_only) {
             let mut missing = super::smaller(rest.quantities() - spared, &earmark.amounts);
             for resource in &rest.filter(|it| is_claimable(it, &earmark.role)) {
                 let part = Resources::from_iter(part_of(resource, missing.get(resource.name())));
@@ -96,47 +95,24 @@ impl Allocator {
         self.held_back.earmarks_changed();
     }
 
-    /// Returns the sum of the earmarks with a scope that a client must leave on an agent. With `is_guaranteed`, only
-    /// those of its own role count.
-    pub(super) fn kept_by_peers(
-        &self,
-        agent: &Agent,
-        key: ClientKey,
-        is_guaranteed: bool,
-    ) -> Option<Quantities> {
-        let earmarks = self.earmarks.by_agent.get(&agent.id)?.iter();
-        let framework = &self.frameworks.get(key.framework)?.id;
-        let role = &self.roles.entries.get(key.role)?.role;
-        earmarks
-            .take_while(|it| it.framework_id != *framework)
-            .filter(|it| it.scope.is_some() && it.binds(role, framework))
-            .filter(|it| !is_guaranteed || it.role == *role)
-            .map(|it| it.amounts.clone())
-            .reduce(|sum, it| sum + &it)
-    }
-
-    /// Returns the part of an offering that leaves claimants their quota, and the amounts `of_peers` on its agent. Also
-    /// returns the amounts that this removes. Returns `None` if the client may have all of it.
+    /// Returns the part of an offering that leaves claimants their quota, and the amounts that this removes. Returns
+    /// `None` if the client may have all of it.
     pub(super) fn leave_claimed<'a>(
         &self,
         offering: &Offering<'a>,
         key: ClientKey,
-        of_peers: Option<(Quantities, &Left<'_>)>,
         rotation: usize,
     ) -> Option<(Offering<'a>, Quantities)> {
-        if of_peers.is_none() && (self.earmarks.quota.is_empty() || !self.accounts.has_quota()) {
+        if self.earmarks.quota.is_empty() || !self.accounts.has_quota() {
             return None;
         }
         let framework = &self.frameworks.get(key.framework)?.id;
         let role = &self.roles.entries.get(key.role)?.role;
-        let kept = |owner: &str| self.earmarks.quota.kept_from(role, framework, owner);
-        let fit = |mut whole| {
-            if let Some((amounts, left)) = of_peers {
-                whole = super::smaller(whole, &(left.amounts() - &amounts));
-            }
-            self.accounts.fit_beside(role, whole, kept)
-        };
-        offering.restricted(fit, rotation)
+        let kept = |owner: &str| self.earmarks.quota.kept_from(framework, owner);
+        offering.restricted(
+            |whole| self.accounts.fit_beside(role, whole, kept),
+            rotation,
+        )
     }
 
     /// Returns what guarantees lack beyond the earmarks of their own roles.
@@ -177,7 +153,7 @@ impl Allocator {
             clients.extend(key.filter(|it| !clients.contains(it)));
         };
         let all = self.earmarks.by_agent.get(&agent.id).into_iter().flatten();
-        let earmarks = || all.clone().filter(|it| it.scope.is_none());
+        let earmarks = || all.clone().filter(|earmark| !earmark.is_quota_only);
         for earmark in earmarks() {
             add(
                 &earmark.framework_id,

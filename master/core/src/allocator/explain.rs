@@ -136,9 +136,7 @@ impl Allocator {
         let earmarked = self
             .earmarks
             .withheld_from(Some(&framework.id), agent, &Quantities::new());
-        let of_peers = self.kept_by_peers(agent, key, false).unwrap_or_default();
-        let earmarked = earmarked.unwrap_or_default().quantities()
-            + &super::smaller(of_peers, agent.headroom());
+        let earmarked = earmarked.unwrap_or_default().quantities();
         if !earmarked.is_empty() {
             offered = format!(
                 "{offered}; another framework has claimed {}",
@@ -149,7 +147,7 @@ impl Allocator {
             && let Some(mut offering) = Left::new(agent, None).offering(&entry.role)
         {
             offering.restrict(self.accounts.allowance(&entry.role, &self.free).maximum, 0);
-            if self.leave_claimed(&offering, key, None, 0).is_some() {
+            if self.leave_claimed(&offering, key, 0).is_some() {
                 offered += "; another framework has claimed a part of the quota";
             }
         }

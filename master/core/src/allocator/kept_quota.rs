@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use model::{FrameworkId, Quantities, Role};
 
-use super::branch::Branch;
 use super::messages::Earmark;
 
 /// The sums of all agents' earmarks, by role and holder.
@@ -16,7 +15,6 @@ pub(super) struct KeptQuota(BTreeMap<Role, BTreeMap<Holder, Quantities>>);
 struct Holder {
     is_urgent: bool,
     framework: FrameworkId,
-    scope: Option<Branch>,
 }
 
 impl Holder {
@@ -24,7 +22,6 @@ impl Holder {
         Self {
             is_urgent: earmark.is_urgent,
             framework: earmark.framework_id.clone(),
-            scope: earmark.scope.clone(),
         }
     }
 }
@@ -61,12 +58,7 @@ impl KeptQuota {
 
     /// Returns what the earmarks in and below `owner` keep from a framework. Claimants of equal urgency keep nothing
     /// from each other, or each might wait for the other.
-    pub(super) fn kept_from(
-        &self,
-        role: &Role,
-        framework: &FrameworkId,
-        owner: &str,
-    ) -> Quantities {
+    pub(super) fn kept_from(&self, framework: &FrameworkId, owner: &str) -> Quantities {
         let within = self
             .0
             .iter()
@@ -74,10 +66,7 @@ impl KeptQuota {
         let sums = within.flat_map(|(_, sums)| sums);
         let own = sums.clone().filter(|(it, _)| it.framework == *framework);
         let own_urgency = own.map(|(it, _)| it.is_urgent).max();
-        let is_within = |scope: &Branch| scope.contains(role, framework);
-        let ahead = sums.filter(|(it, _)| {
-            Some(it.is_urgent) > own_urgency && it.scope.as_ref().is_none_or(is_within)
-        });
+        let ahead = sums.filter(|(holder, _)| Some(holder.is_urgent) > own_urgency);
         ahead.fold(Quantities::new(), |sum, (_, it)| sum + it)
     }
 }

@@ -10,7 +10,6 @@ use std::time::Duration;
 use messages::v1;
 use model::{AgentId, FrameworkId, Quantities, Resources, Role};
 
-use super::branch::Branch;
 use super::facts::{AgentFacts, FrameworkFacts};
 use super::quota::Quota;
 
@@ -237,16 +236,14 @@ pub struct Earmark {
     pub amounts: Quantities,
     /// Whether it is a kept place or an urgent claim. These get quota before the claims of fair shares.
     pub is_urgent: bool,
-    /// The frameworks from which the amounts are kept, unless these are all. The earmark then gives no first turn, so
-    /// it takes nothing from the share of another branch.
-    pub scope: Option<Branch>,
+    /// Whether it keeps only the quota, and leaves the agent to others.
+    pub is_quota_only: bool,
 }
 
 impl Earmark {
-    /// Returns whether a framework in a role must leave the amounts.
-    pub(crate) fn binds(&self, role: &Role, framework: &FrameworkId) -> bool {
-        let is_within = |scope: &Branch| scope.contains(role, framework);
-        self.framework_id != *framework && self.scope.as_ref().is_none_or(is_within)
+    /// Returns whether a framework must leave the amounts on the agent.
+    pub(crate) fn binds(&self, framework: &FrameworkId) -> bool {
+        self.framework_id != *framework && !self.is_quota_only
     }
 }
 

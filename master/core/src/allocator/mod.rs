@@ -42,7 +42,7 @@ use std::time::Duration;
 use model::{AgentId, FrameworkId, Quantities, Resources, Role};
 use thiserror::Error;
 
-pub use branch::Branch;
+pub(crate) use branch::Branch;
 pub use config::{Config, MinAllocatable, parse_min_allocatable};
 pub use explain::{AgentExplanation, Explanation, Holder, RoleExplanation};
 pub use facts::{AgentCapabilities, AgentFacts, FactsError, FrameworkCapabilities, FrameworkFacts};

@@ -50,11 +50,6 @@ impl<'a> Left<'a> {
         self.resources.is_empty()
     }
 
-    /// Returns the unreserved amounts.
-    pub(super) fn amounts(&self) -> Quantities {
-        quota::consumption(&self.resources)
-    }
-
     pub(super) fn set_aside(&mut self, earmarked: Option<Resources>) {
         if let Some(earmarked) = earmarked {
             *self.resources.to_mut() -= earmarked;

@@ -242,12 +242,7 @@ impl Allocator {
                     && let Some(key) = turns.next_client(role, &mut self.roles, rng)
                     && let Some(framework) = self.frameworks.get(key.framework)
                 {
-                    let of_peers = match audience {
-                        Audience::Claimant(_) => None,
-                        _ => self.kept_by_peers(agent, key, matches!(audience, Audience::Entitled)),
-                    };
-                    let of_peers = of_peers.map(|it| (it, &left));
-                    let portion = match self.leave_claimed(&offering, key, of_peers, run.rotation) {
+                    let portion = match self.leave_claimed(&offering, key, run.rotation) {
                         None => offering.portion(&self.config, agent, framework, key).ok(),
                         Some((mut rest, kept)) => {
                             self.held_back.insert_earmarked(slot, role, kept);

@@ -4,9 +4,10 @@
 use std::collections::BTreeMap;
 
 use model::claims::{Claim, ClaimState, ClaimStatus};
-use model::{Quantities, Role};
+use model::{Quantities, Resources, Role};
 use runtime_core::Time;
 
+use super::room::dying;
 use crate::allocator::Limits;
 use crate::master::Master;
 use crate::quotas::Quotas;
@@ -45,27 +46,13 @@ impl<'a> Budget<'a> {
             is_paused: !quotas.is_empty() && awaits_agents(master, now),
         };
         if quotas.values().any(|it| !it.guarantees.is_empty()) {
-            for agent in master
-                .agents
-                .view()
-                .registered()
-                .values()
-                .filter(|it| it.is_active())
-            {
-                let free = agent.total() - &agent.total_used().unallocated();
-                budget.unused += &free.unreserved().non_revocable().scalar_quantities();
-                budget.total += &agent
-                    .total()
-                    .unreserved()
-                    .non_revocable()
-                    .scalar_quantities();
-                let killed = agent
-                    .killed()
-                    .filter_map(|(framework, task)| master.frameworks.get(framework)?.task(task));
-                killed
-                    .filter(|it| it.is_live())
-                    .for_each(|it| budget.count_as_ending(it));
+            let agents = master.agents.view().registered().values();
+            let plain = |all: &Resources| all.unreserved().non_revocable().scalar_quantities();
+            for agent in agents.filter(|agent| agent.is_active()) {
+                budget.unused += &plain(&(agent.total() - &agent.total_used().unallocated()));
+                budget.total += &plain(agent.total());
             }
+            dying(master).for_each(|task| budget.count_as_ending(task));
         }
         budget
     }

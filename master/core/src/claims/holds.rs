@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use model::claims::ClaimState;
 use model::{AgentId, FrameworkId, Quantities, TaskId};
 use runtime_core::Time;
 
@@ -27,6 +28,7 @@ pub(crate) enum Purpose {
     },
     Claim {
         name: String,
+        state: ClaimState,
         /// Time since which the framework could have launched the task.
         ready: Option<Duration>,
         timing: Timing,
@@ -51,8 +53,6 @@ pub(super) enum Precedence {
     Urgent,
     Backfill,
     Fair,
-    /// A fair share with a scope, which only some frameworks must respect.
-    Scoped,
 }
 
 /// The holds of each agent that has any, in their order.
@@ -72,9 +72,6 @@ impl Hold {
             Purpose::Claim { .. } if self.timing() == Timing::Backfill => {
                 (Precedence::Backfill, self.since)
             }
-            Purpose::Claim { .. } if self.earmark.scope.is_some() && !self.earmark.is_urgent => {
-                (Precedence::Scoped, self.since)
-            }
             Purpose::Claim { .. } => (Precedence::of_claim(self.earmark.is_urgent), self.since),
         }
     }
@@ -83,6 +80,13 @@ impl Hold {
         match self.purpose {
             Purpose::Place { .. } => Timing::Unknown,
             Purpose::Claim { timing, .. } => timing,
+        }
+    }
+
+    pub(super) const fn ready(&self) -> Option<Duration> {
+        match self.purpose {
+            Purpose::Place { .. } => None,
+            Purpose::Claim { ready, .. } => ready,
         }
     }
 
@@ -189,7 +193,8 @@ fn earmarks(holds: &[Hold]) -> Vec<Earmark> {
         match all.last_mut() {
             Some(last)
                 if (&last.framework_id, &last.role) == (&earmark.framework_id, &earmark.role)
-                    && (last.is_urgent, &last.scope) == (earmark.is_urgent, &earmark.scope) =>
+                    && (last.is_urgent, last.is_quota_only)
+                        == (earmark.is_urgent, earmark.is_quota_only) =>
             {
                 last.amounts += &earmark.amounts
             }

@@ -8,6 +8,7 @@ mod budget;
 mod holds;
 mod planner;
 mod room;
+mod starvation;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,6 +19,7 @@ use model::{AgentId, Quantities};
 
 pub(crate) use holds::{Hold, Holds, Purpose};
 pub(crate) use planner::{Decisions, Planner};
+pub(crate) use starvation::Starvation;
 
 /// A framework that has sent claims, or that an earlier master has kept places for.
 #[derive(Debug, Default)]
@@ -32,6 +34,13 @@ pub(crate) struct Claimant {
     pub(crate) is_urgent: bool,
 }
 
+impl Claimant {
+    /// Returns whether it is a batch that waits for room.
+    pub(crate) fn wants_share(&self) -> bool {
+        !self.is_urgent && !self.histories.is_empty()
+    }
+}
+
 /// The part of a claim's state that lasts from one message to the next.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ClaimHistory {
@@ -42,8 +51,6 @@ pub(crate) struct ClaimHistory {
     unused: BTreeSet<AgentId>,
     unused_until: Duration,
     has_preempted: bool,
-    /// Time since which another team has had room that the claimant's team is entitled to.
-    starved_since: Option<Duration>,
 }
 
 /// Returns whether a framework asks for the first refusal of what its tasks free.

@@ -17,23 +17,19 @@ use model::{AgentId, FrameworkId, OfferId, Quantities, Role, TaskId};
 use runtime_core::Env;
 
 use self::limits::Admission;
-use self::search::{Choice, Prospect};
-use self::shares::{Collected, Shares};
+use self::search::{Choice, Choices, Prospect};
+use self::shares::Shares;
 use super::budget::Budget;
-use super::holds::Timing;
 use super::room::{Room, Survey, Victim, claimable};
 use super::{ClaimHistory, Hold, Purpose};
 use crate::agents::Agent;
-use crate::allocator::{Branch, Earmark, smaller};
+use crate::allocator::{Earmark, smaller};
 use crate::frameworks::Framework;
 use crate::master::Master;
 use crate::offers::Offer;
 
 /// Age at which a claim may preempt. Short tasks end by themselves meanwhile.
 const PREEMPTION_DELAY: Duration = Duration::from_secs(2);
-
-/// Time for which a team must have had too little, before it preempts for its fair share.
-const STARVATION_DELAY: Duration = Duration::from_secs(20);
 
 /// Time that a framework has to answer an offer before a claim may rescind it.
 const ANSWER_TIME: Duration = Duration::from_secs(2);
@@ -56,6 +52,9 @@ pub(crate) struct Decisions {
     pub(crate) victims: Vec<(FrameworkId, TaskId, String)>,
     /// The least needs of the urgent claims that hold room, by role.
     pub(crate) urgent_needs: BTreeMap<Role, Quantities>,
+    /// The teams that could preempt for their fair shares, and those that have them.
+    pub(crate) starved: BTreeSet<Role>,
+    pub(crate) served: BTreeSet<Role>,
     pub(crate) statuses: BTreeMap<String, ClaimStatus>,
     pub(crate) histories: BTreeMap<String, ClaimHistory>,
 }
@@ -93,19 +92,15 @@ struct Request<'a> {
     name: &'a str,
     claim: &'a Claim,
     history: ClaimHistory,
-    /// The agents on which it has held room, each with the time since which that was ready.
-    held: BTreeMap<&'a AgentId, Option<Duration>>,
+    /// Its first hold on each agent, from the plan before this one.
+    held: BTreeMap<&'a AgentId, &'a Hold>,
+    /// The time for which its team must still wait until it preempts for its fair share, if it ever may.
+    patience: Option<Duration>,
 }
 
 impl Request<'_> {
     fn may_preempt(&self) -> bool {
         self.claim.urgent && !self.has_wasted_kills()
-    }
-
-    /// Returns whether it may preempt for its team's fair share.
-    fn is_starved(&self, now: Duration) -> bool {
-        let since = self.history.starved_since;
-        since.is_some_and(|it| it + STARVATION_DELAY <= now) && !self.has_wasted_kills()
     }
 
     fn has_wasted_kills(&self) -> bool {
@@ -156,10 +151,8 @@ impl<'a> Planner<'a> {
             let most = self.holds_left.saturating_sub(claims.len() - index - 1);
             let count = most.min(request.claim.count as usize);
             let victims = self.decisions.victims.len();
-            let status = self.place(&mut request, &candidates, count);
-            if self.decisions.victims.len() > victims {
-                (request.history.has_preempted, request.history.starved_since) = (true, None);
-            }
+            let status = self.place(&request, &candidates, count);
+            request.history.has_preempted |= self.decisions.victims.len() > victims;
             self.decisions
                 .statuses
                 .insert(request.name.to_owned(), status);
@@ -194,6 +187,7 @@ impl<'a> Planner<'a> {
                     claim,
                     history,
                     held: BTreeMap::new(),
+                    patience: self.patience(claim),
                 },
             );
         }
@@ -206,7 +200,7 @@ impl<'a> Planner<'a> {
             if let Purpose::Claim { name, ready, .. } = &hold.purpose
                 && let Some(request) = requests.get_mut(name)
             {
-                request.held.entry(agent).or_insert(*ready);
+                request.held.entry(agent).or_insert(hold);
                 if ready.is_some_and(|it| it + UNUSED_TIMEOUT <= self.now)
                     && request.history.unused.len() < MAX_CLAIMS
                 {
@@ -218,34 +212,34 @@ impl<'a> Planner<'a> {
         requests.into_values().collect()
     }
 
+    fn patience(&self, claim: &Claim) -> Option<Duration> {
+        let config = &self.master.config;
+        let waited = self.master.starvation.waited(&claim.role, self.now);
+        (!claim.urgent && config.team_shares && config.preemption)
+            .then(|| (config.fair_share_timeout).saturating_sub(waited.unwrap_or_default()))
+    }
+
     /// Holds room for up to `count` tasks of a claim. Returns the status of the first.
     fn place(
         &mut self,
-        request: &mut Request<'a>,
+        request: &Request<'a>,
         candidates: &[&'a Agent],
         count: usize,
     ) -> ClaimStatus {
         let mut allowed = match self.admit(request) {
             Ok(allowed) => allowed,
-            Err(status) => {
-                request.history.starved_since = None;
-                return status;
-            }
+            Err(status) => return status,
         };
         let choices = candidates
             .iter()
             .filter_map(|it| self.examine(request, it, 0, &allowed));
-        let mut queue: BTreeMap<_, _> = choices.map(|it| (it.rank, it)).collect();
-        let since = request.history.starved_since.unwrap_or(self.now);
-        request.history.starved_since = self.is_entitled(request.claim).then_some(since);
+        let mut queue: Choices<'a> = choices.map(|it| (it.rank, it)).collect();
+        if request.patience.is_some() && !candidates.is_empty() {
+            self.judge_share(request, &queue);
+        }
         let (mut status, mut placed) = (None, 0);
         while placed < count
-            && let Some((
-                _,
-                Choice {
-                    agent, load, rank, ..
-                },
-            )) = queue.pop_first()
+            && let Some((rank, Choice { agent, load, .. })) = queue.pop_first()
         {
             // The tasks before have changed the budget and the share, so the agent may have become worse.
             let Some(choice) = self.examine(request, agent, load, &allowed) else {
@@ -256,6 +250,9 @@ impl<'a> Planner<'a> {
                 continue;
             }
             status.get_or_insert_with(|| self.describe(request, &choice, &allowed));
+            if choice.prospect == Prospect::InTurn {
+                break;
+            }
             self.hold(request, &choice, &allowed);
             let Ok(next) = self.admit(request) else {
                 break;
@@ -297,7 +294,9 @@ impl<'a> Planner<'a> {
         let (claim, since, agent) = (request.claim, request.history.since, choice.agent);
         let prospect = choice.prospect.max(allowed.prospect());
         let is_waiting = prospect.state() == ClaimState::Waiting;
-        let scope = self.scope(request, choice, allowed);
+        // While it waits for its quota, it leaves the agent to others. An urgent claim must be able to get that back.
+        let is_quota_only = allowed.prospect() == Prospect::AfterBatches
+            && (!claim.urgent || self.master.config.preemption);
         if prospect == Prospect::Preempting {
             self.preempt(request, &choice.victims);
             self.preempt_for_quota(request);
@@ -312,7 +311,9 @@ impl<'a> Planner<'a> {
         let wanted = plan.taken.clone() + &plan.awaited;
         let is_due = !(claim.urgent && claim.deferred);
         let is_ready = is_due && prospect == Prospect::Ready;
-        self.rescind_offers(agent, &claim.role, wanted, is_ready, scope.as_ref());
+        if !is_quota_only {
+            self.rescind_offers(agent, &claim.role, wanted, is_ready);
+        }
         if claim.urgent && is_due {
             let least = self
                 .decisions
@@ -322,24 +323,19 @@ impl<'a> Planner<'a> {
             *least = smaller(claim.needs.clone(), least);
         }
 
-        let ready = is_ready.then(|| {
-            request
-                .held
-                .get(agent.id())
-                .copied()
-                .flatten()
-                .unwrap_or(self.now)
-        });
+        let former = request.held.get(agent.id());
+        let ready = is_ready.then(|| former.and_then(|hold| hold.ready()).unwrap_or(self.now));
         let hold = Hold {
             earmark: Earmark {
                 framework_id: self.framework.id().clone(),
                 role: claim.role.clone(),
                 amounts: claim.needs.clone(),
                 is_urgent: claim.urgent,
-                scope,
+                is_quota_only,
             },
             purpose: Purpose::Claim {
                 name: request.name.to_owned(),
+                state: prospect.state(),
                 ready,
                 timing: choice.timing,
             },
@@ -354,43 +350,6 @@ impl<'a> Planner<'a> {
         self.holds_left -= 1;
     }
 
-    /// Returns the frameworks from which a hold keeps its room, unless these are all.
-    fn scope(
-        &self,
-        request: &Request<'a>,
-        choice: &Choice<'a>,
-        allowed: &Admission<'a>,
-    ) -> Option<Branch> {
-        let (claim, agent) = (request.claim, choice.agent);
-        let among_donors = |room: Option<&Room<'a>>, collected: &Collected| {
-            let donors = self.donors(claim, room?, collected);
-            self.scope_among(claim, donors.map(|it| it.0))
-        };
-        let shortage = allowed.shortage.as_ref();
-        // A claim that waits for its quota leaves the agent to other roles. An urgent one must be able to get it back.
-        if let Some(shortage) = shortage.filter(|it| it.prospect == Prospect::AfterBatches) {
-            let role = Branch::Role(shortage.role.clone());
-            if claim.urgent {
-                return self.master.config.preemption.then_some(role);
-            }
-            return among_donors(self.quotas.get(shortage.role), &Collected::default())
-                .or(Some(role));
-        }
-        match choice.prospect {
-            _ if claim.urgent || choice.timing == Timing::Backfill => None,
-            Prospect::Ending | Prospect::Preempting => None,
-            Prospect::AfterBatches => {
-                let room = self.agents.get(agent.id())?.rooms.get(&claim.role);
-                among_donors(room, &choice.collected)
-            }
-            // Room that has only just become free may be on its way to another branch.
-            _ if request.held.get(agent.id()) == Some(&None) => {
-                self.former_hold(request, agent)?.earmark.scope.clone()
-            }
-            _ => None,
-        }
-    }
-
     /// Rescinds the idle offers that have a part of the wanted amounts. A task that is ready may also need a certain
     /// port or disk, so all of them make way for it.
     fn rescind_offers(
@@ -399,11 +358,9 @@ impl<'a> Planner<'a> {
         role: &Role,
         wanted: Quantities,
         is_ready: bool,
-        scope: Option<&Branch>,
     ) {
         let offers: Vec<_> = self
             .idle_offers(agent)
-            .filter(|it| scope.is_none_or(|scope| scope.contains(it.role(), it.framework())))
             .map(|it| (it.id(), claimable(it.resources(), role)))
             .collect();
         if offers.is_empty() {

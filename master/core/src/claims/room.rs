@@ -9,7 +9,7 @@ use runtime_core::Time;
 
 use super::budget::Budget;
 use crate::agents::Agent;
-use crate::allocator::{Limits, consumption};
+use crate::allocator::{Limits, consumption, smaller};
 use crate::frameworks::Framework;
 use crate::master::Master;
 use crate::task::Task;
@@ -32,6 +32,8 @@ pub(super) struct Room<'a> {
     pub(super) ending: Quantities,
     /// The amounts of the running tasks of batches, by framework. Preemptible tasks count as such.
     pub(super) of_batches: BTreeMap<&'a FrameworkId, Quantities>,
+    /// The amounts that each of those tasks has at least.
+    smallest: Option<Quantities>,
     /// The amounts of other frameworks' tasks, which may never end. Frameworks that keep their places are left out.
     pub(super) of_others: Quantities,
     /// The tasks that may be killed, the best victims first.
@@ -46,8 +48,6 @@ pub(super) struct Victim<'a> {
     pub(super) amounts: Quantities,
     /// The work that a kill loses: its seconds so far, times its fraction of the room.
     pub(super) work: f64,
-    /// Whether it repeats a task that was preempted.
-    pub(super) was_preempted: bool,
 }
 
 /// Returns the amounts of the resources that a role can claim.
@@ -62,6 +62,15 @@ pub(super) fn quota_of(task: &Task, role: &Role) -> Quantities {
     } else {
         Quantities::new()
     }
+}
+
+/// Iterates over the tasks that are being killed on connected agents.
+pub(super) fn dying(master: &Master) -> impl Iterator<Item = &Task> {
+    let agents = master.agents.view().registered().values();
+    let connected = agents.filter(|agent| agent.is_connected());
+    let killed = connected.flat_map(|agent| agent.killed());
+    let tasks = killed.filter_map(|(id, task)| master.frameworks.get(id)?.task(task));
+    tasks.map(AsRef::as_ref).filter(|task| task.is_live())
 }
 
 fn is_within(task: &Task, role: &Role) -> bool {
@@ -146,12 +155,10 @@ impl<'a> Room<'a> {
         room
     }
 
-    /// Puts the tasks with the least work first. A repeated one comes last, or it would always be the youngest.
+    /// Puts the tasks with the least work first.
     fn sort(&mut self) {
         self.deadlines.sort_by_key(|it| it.0);
-        self.preemptible.sort_by(|a, b| {
-            (a.was_preempted.cmp(&b.was_preempted)).then(a.work.total_cmp(&b.work))
-        });
+        (self.preemptible).sort_by(|one, other| one.work.total_cmp(&other.work));
     }
 
     fn add(
@@ -176,6 +183,10 @@ impl<'a> Room<'a> {
         } else if task.is_preemptible() || master.claimants.get(id).is_some_and(|it| !it.is_urgent)
         {
             *self.of_batches.entry(id).or_default() += &amounts;
+            self.smallest = Some(smaller(
+                amounts.clone(),
+                self.smallest.as_ref().unwrap_or(&amounts),
+            ));
             if master.config.preemption && framework.may_lose(task) {
                 let age = task
                     .started()
@@ -186,12 +197,17 @@ impl<'a> Room<'a> {
                     task,
                     amounts,
                     work,
-                    was_preempted: task.repeats_preempted(),
                 });
             }
         } else {
             self.of_others += &amounts;
         }
+    }
+
+    /// Returns whether the end of any batch's task frees all that a task needs of the missing resources.
+    pub(super) fn any_end_frees(&self, needs: &Quantities, missing: &Quantities) -> bool {
+        let frees = |name| (self.smallest.iter()).all(|task| task.get(name) >= needs.get(name));
+        missing.iter().all(|(name, _)| frees(name))
     }
 
     /// Returns the time by which the tasks with time limits have freed these amounts, if they have enough.

@@ -37,6 +37,7 @@ impl Master {
         let mut report = ClaimReport::default();
         report.backfills = true;
         let claims = self.admit_claims(framework, data, &mut report);
+        report.turn = self.turn_of(id, &claims);
         let is_early = self.claimants.get(id).is_some_and(|it| it.report.is_some());
         let decisions =
             (!is_early).then(|| Planner::new(self, framework, turn.env).plan(&claims.claims));
@@ -65,6 +66,17 @@ impl Master {
             CLAIM_LIFETIME,
         );
         self.carry_out_claims(turn, id, decisions);
+    }
+
+    /// Returns a claimant's weight among all frameworks that wait for their fair shares, unless it is alone.
+    fn turn_of(&self, id: &FrameworkId, claims: &Claims) -> Option<f64> {
+        let weight = |role: &Role| self.weights.get(role).copied().unwrap_or(1.0);
+        let own = weight(&claims.claims.values().find(|claim| !claim.urgent)?.role);
+        let others = (self.claimants.iter())
+            .filter(|(other, claimant)| *other != id && claimant.wants_share())
+            .filter_map(|(other, _)| self.frameworks.get(other)?.roles().first());
+        let others = others.map(weight).reduce(|sum, weight| sum + weight)?;
+        Some(own / (own + others))
     }
 
     /// Returns the claims that are valid and allowed. The others get their reasons in `report`.
@@ -130,6 +142,14 @@ impl Master {
             self.open_claims =
                 self.open_claims + decisions.histories.len() - claimant.histories.len();
             claimant.histories = decisions.histories;
+        }
+        for role in decisions.served.difference(&decisions.starved) {
+            self.starvation.reset(role);
+        }
+        for role in decisions.starved {
+            let frameworks = self.frameworks.view().registered();
+            let is_used = |role: &Role| frameworks.values().any(|any| any.roles().contains(role));
+            self.starvation.advance(role, turn.env.now, is_used);
         }
         // The allocator must know the holds before it gets any resources back.
         self.holds.replace(turn, id, decisions.holds);

@@ -48,7 +48,7 @@ impl Master {
                 role: role.clone(),
                 amounts,
                 is_urgent: true,
-                scope: None,
+                is_quota_only: false,
             };
             self.keep(turn, agent, earmark, Some(task.clone()), PLACE_TIME);
         }
@@ -74,7 +74,7 @@ impl Master {
                 role: Role::any(),
                 amounts: it.per_new_agent.clone(),
                 is_urgent: true,
-                scope: None,
+                is_quota_only: false,
             })
             .collect();
         for earmark in earmarks {
@@ -105,7 +105,7 @@ impl Master {
                 amounts: free.filter(|it| is_claimable(it, &role)).quantities(),
                 role,
                 is_urgent: true,
-                scope: None,
+                is_quota_only: false,
             };
             self.keep(turn, id, earmark, None, PLACE_TIME);
         }

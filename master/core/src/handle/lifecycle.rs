@@ -10,6 +10,7 @@ use messages::v1::task_status::{Reason, Source};
 use model::Resources;
 use model::ids::{AgentId, ExecutorId, FrameworkId, OfferId, TaskId};
 use model::task_state::TaskStateExt as _;
+use runtime_core::Time;
 
 use crate::allocator::messages::RecoverResources;
 use crate::effect::DriverDetail;
@@ -149,6 +150,10 @@ impl Master {
         let ended = was_live && !task.is_live();
         let agent_id = task.agent().clone();
         let resources = task.resources_shared();
+        if ended && let Some((role, start)) = task.role().zip(task.started()) {
+            let length = turn.env.time.since(Time::from_seconds(start));
+            self.starvation.task_ended(role, length, turn.env.now);
+        }
         framework.resize_task(bytes_before, bytes_after);
         if before != after {
             let counts = framework.counts_mut();

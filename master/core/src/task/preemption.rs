@@ -6,7 +6,7 @@ use std::time::Duration;
 use messages::v1::executor_info::Type;
 use messages::v1::task_status::Reason;
 use messages::v1::{DurationInfo, KillPolicy, Label, TaskState, TaskStatus};
-use model::claims::{PREEMPTED_FOR_LABEL, PREEMPTIBLE_LABEL, REPEATED_LABEL, has_label};
+use model::claims::{PREEMPTED_FOR_LABEL, PREEMPTIBLE_LABEL, has_label};
 use runtime_core::Time;
 
 use super::Task;
@@ -56,8 +56,9 @@ impl Task {
         Some(Time::from_seconds(start + limit + grace))
     }
 
-    pub(crate) fn repeats_preempted(&self) -> bool {
-        has_label(self.details.labels.as_ref(), REPEATED_LABEL)
+    /// Returns whether this master has preempted it.
+    pub(crate) const fn is_preempted(&self) -> bool {
+        matches!(self.preempted, Preempted::Yes(_))
     }
 
     /// Notes a preemption. Returns the policy for its kill, if the task asks for more than `max_grace`.

@@ -6,7 +6,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use messages::v1::command_info::Uri;
 use messages::v1::environment::Variable;
 use messages::v1::{DurationInfo, Environment, KillPolicy, Label, TaskInfo, TaskState};
-use model::claims::{REPEATED_LABEL, make_preemptible};
+use model::claims::make_preemptible;
 use model::image_container::{any_container, mesos_container};
 use model::image_rules::{ImageRules, USER_LABEL};
 use model::sandbox::{SHARE_EXECUTOR_LABEL, TASK_FILES_URI};
@@ -139,9 +139,6 @@ impl Launch {
         }
         if !settings.forbids_preemption {
             make_preemptible(task);
-        }
-        if job.preemptions > 0 {
-            add_label(task, REPEATED_LABEL, "true");
         }
     }
 }

@@ -121,7 +121,7 @@ pub enum Call {
     /// Starts the framework, with its ID if it has one. It reconciles these tasks after each subscription.
     Subscribe(Option<FrameworkId>, Vec<(TaskId, AgentId)>),
     /// Launches tasks. If that is no longer possible, their updates say so.
-    Launch(OfferId, Vec<TaskInfo>),
+    Launch(OfferId, Vec<TaskInfo>, Rest),
     /// Declines offers.
     Decline(Vec<OfferId>),
     /// Asks for offers.
@@ -256,4 +256,13 @@ impl Usage {
             bytes: operation(self.bytes, other.bytes),
         }
     }
+}
+
+/// The reason why a launch leaves the rest of its offer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Rest {
+    /// No command needs it, so it should stay away for a while.
+    Refused,
+    /// The pool's turn is over. It wants the rest back, unless others have less.
+    Shared,
 }

@@ -7,12 +7,13 @@ use actors::scheduler_driver::Room;
 use extensions::Extension;
 use messages::v1::{Offer, TaskInfo};
 use model::Quantities;
+use model::claims::Claims;
 
 use super::admission::check_disk;
 use super::agents::Agents;
 use super::batch::Batch;
 use super::room::Hold;
-use super::{Call, Effect, Host, PoolKey};
+use super::{Call, Effect, Host, PoolKey, Rest};
 use crate::{Needs, Run};
 
 /// Maximum number and size of the tasks that one round of offers launches. The next round follows at once.
@@ -64,7 +65,10 @@ impl Host {
         let mut round = Round {
             offers: &offers,
             agents: &self.agents,
-            rooms: offers.iter().map(|it| Room::of(it, &key.role)).collect(),
+            rooms: offers
+                .iter()
+                .map(|offer| Room::of(offer, &key.role).with_turn(pool.report.turn))
+                .collect(),
             tasks: vec![Vec::new(); offers.len()],
             count: 0,
             bytes: 0,
@@ -95,18 +99,33 @@ impl Host {
         if round.is_full() {
             pool.revive_by(self.now);
         }
-        let (used, unused): (Vec<_>, Vec<_>) =
-            (offers.iter().zip(round.tasks)).partition(|it| !it.1.is_empty());
-        for (offer, tasks) in used {
+        // A claim for a command that runs already would preempt for nothing.
+        if round.count > 0 && pool.claims != Claims::default() {
+            (pool
+                .renew_claims(&key.role, &self.batches, true)
+                .into_iter())
+            .for_each(&mut call);
+        }
+        let (used, unused): (Vec<_>, Vec<_>) = (offers.iter().zip(round.rooms).zip(round.tasks))
+            .partition(|(_, tasks)| !tasks.is_empty());
+        for ((offer, room), tasks) in used {
+            let rest = if room.is_turn_over() {
+                Rest::Shared
+            } else {
+                Rest::Refused
+            };
             self.agents.note_launch(offer, self.now);
-            call(Call::Launch(offer.id.clone(), tasks));
+            call(Call::Launch(offer.id.clone(), tasks, rest));
             // After a crash between the write and the launch, the master says that the task doesn't exist. In the
             // opposite order, it could run twice.
             self.unstored.store_by(self.now);
         }
         if !unused.is_empty() {
             call(Call::Decline(
-                unused.into_iter().map(|it| it.0.id.clone()).collect(),
+                unused
+                    .into_iter()
+                    .map(|((offer, _), _)| offer.id.clone())
+                    .collect(),
             ));
         }
         self.touched.extend(launched);
@@ -140,10 +159,11 @@ impl Round<'_> {
         };
         let is_open = |offer: &Offer| hold.is_none_or(|it| it.allows(offer, &needs, used));
         let take = |run: &Run, index: usize| {
-            let room = rooms.get_mut(index).filter(|_| {
-                offers
-                    .get(index)
-                    .is_some_and(|it| is_open(it) && !is_too_old(it))
+            let room = rooms.get_mut(index).filter(|room| {
+                !room.is_turn_over()
+                    && offers
+                        .get(index)
+                        .is_some_and(|it| is_open(it) && !is_too_old(it))
             });
             placed = room.and_then(|it| Some((run.clone(), index, it.take(needs.resources())?)));
             placed.is_some()
@@ -155,7 +175,9 @@ impl Round<'_> {
             // A later batch with the same needs may be short enough to borrow held room.
             let lends = hold.is_some_and(Hold::lends_room);
             let mut open = (offers.iter().zip(&self.rooms)).filter(|it| lends || is_open(it.0));
-            let has_room = open.any(|it| it.1.clone().take(needs.resources()).is_some());
+            let has_room = open.any(|(_, room)| {
+                !room.is_turn_over() && room.clone().take(needs.resources()).is_some()
+            });
             return if has_room { Turn::Passed } else { Turn::NoRoom };
         };
         self.count += 1;

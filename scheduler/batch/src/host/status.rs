@@ -1,12 +1,18 @@
 //! The answers about batches and their commands.
 
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use model::claims::{ClaimState, within};
 use scheduler_core::Timestamp;
 
 use super::admission::check_disk;
 use super::batch::Batch;
-use super::pool::Connection;
+use super::pool::{Connection, Pool};
 use super::{Host, Refusal};
-use crate::api::{BatchStatus, CommandStatus, Counts, Cursor, MAX_PAGE, Results, State, Wait};
+use crate::api::{
+    BatchId, BatchStatus, CommandStatus, Counts, Cursor, MAX_PAGE, Results, State, Wait,
+};
 use crate::batch_log::LastRun;
 use crate::definition::Settings;
 
@@ -96,12 +102,65 @@ impl Host {
         }
         batch.commands.wait(&batch.tasks).or_else(|| {
             let place = batch.queued.as_ref()?;
+            let next = pool.queue.first_of(&place.line.class);
+            let ahead = next.filter(|next| batch.tasks.is_empty() && *next != batch.id);
+            let mut claim = pool.report.claims.get(&place.line.class).cloned();
+            if let Some(claim) = claim.as_mut().filter(|_| batch.tasks.is_empty())
+                && let Some(colleague) = self.colleague(pool, batch, ahead)
+            {
+                // The master speaks of the team as a whole.
+                match claim.state {
+                    ClaimState::NoRoom => claim.message = colleague,
+                    ClaimState::OverQuota => claim.message += &format!("; {colleague}"),
+                    _ => {}
+                }
+            }
             Some(Wait::Room {
-                is_queued: batch.tasks.is_empty()
-                    && pool.queue.first_of(&place.line.class) != Some(batch.id),
-                claim: pool.report.claims.get(&place.line.class).cloned(),
+                is_queued: ahead.is_some(),
+                claim,
             })
         })
+    }
+
+    /// Says which batch of its pool a batch waits for: the one `ahead` in the queue, or else the one whose command
+    /// makes room soonest.
+    fn colleague(&self, pool: &Pool, batch: &Batch, ahead: Option<BatchId>) -> Option<String> {
+        let name = |other: &Batch| match &other.header.owner {
+            owner if *owner == batch.header.owner => format!("'{}'", other.header.name),
+            Some(owner) if batch.header.is_confined => {
+                format!("'{}' by {owner}", other.header.name)
+            }
+            _ => "another user's batch".to_owned(),
+        };
+        if let Some(ahead) = ahead {
+            return Some(format!("{} is next", name(self.batches.get(&ahead)?)));
+        }
+        let needs = batch.header.needs.resources().quantities();
+        let end = |other: &Batch| {
+            let first = other.tasks.iter().map(|(_, task)| task.launched).min()?;
+            let is_enough = other.header.needs.resources().quantities().contains(&needs);
+            is_enough.then_some(first.saturating_add(other.commands.max_task_time()?))
+        };
+        let running = pool.running.iter().filter_map(|id| self.batches.get(id));
+        let other = running.min_by_key(|other| {
+            (
+                end(other).unwrap_or(Duration::MAX),
+                Reverse(other.tasks.len()),
+            )
+        })?;
+        let outlook = end(other).map_or_else(
+            || "none is preempted within a team".to_owned(),
+            |end| {
+                format!(
+                    "one reaches its --timeout {}",
+                    within(end.saturating_sub(self.now))
+                )
+            },
+        );
+        Some(format!(
+            "it is next when commands of {} end ({outlook})",
+            name(other)
+        ))
     }
 
     pub(super) fn state_of(&self, batch: &Batch, index: usize) -> State {

@@ -6,7 +6,7 @@ use extensions::results::{End, Found, FoundTask, Holdings, Review};
 use messages::v1::master::response::get_agents;
 use messages::v1::task_status::{Reason, Source};
 use messages::v1::{self, Offer, TaskInfo, TaskState};
-use model::claims::{PREEMPTED_FOR_LABEL, REPEATED_LABEL, has_label};
+use model::claims::{ClaimReport, ClaimState, ClaimStatus, PREEMPTED_FOR_LABEL};
 use model::{Resources, Role};
 
 use super::*;
@@ -204,7 +204,7 @@ impl Site {
             FrameworkEvent::Offers(vec![offer]),
         ));
         let launches = self.take(|it| match it {
-            Effect::Call(_, Call::Launch(_, tasks)) => Some(tasks),
+            Effect::Call(_, Call::Launch(_, tasks, _)) => Some(tasks),
             _ => None,
         });
         launches.concat()
@@ -634,9 +634,42 @@ fn a_person_gets_one_share_for_all_her_batches() {
 }
 
 #[test]
-fn the_status_tells_of_a_preemption_and_the_next_run_is_marked() {
+fn a_pool_uses_only_its_turn_of_an_offer() {
+    let mut site = Site::with(&[(9, 1)]);
+    let mut report = ClaimReport::default();
+    report.turn = Some(0.5);
+    site.input(Input::Framework(pool(), FrameworkEvent::Claims(report)));
+    assert_eq!([4, 2, 1].map(|cpus| site.offer(cpus).len()), [2, 1, 1]);
+}
+
+#[test]
+fn a_batch_names_the_batch_of_its_team_that_it_waits_for() {
+    let mut site = Site::start(Records::new());
+    let mut long = submission(0, 4, 1);
+    long.settings.timeout = Some(Duration::from_secs(570));
+    site.ask(Request::Submit(Box::new(long))).unwrap();
+    site.subscribe();
+    assert_eq!(site.offer(4).len(), 4);
+    for id in [1, 2] {
+        site.ask(Request::Submit(Box::new(submission(id, 1, 1))))
+            .unwrap();
+    }
+    let mut report = ClaimReport::default();
+    let status = ClaimStatus::new(ClaimState::NoRoom, "the team has its share");
+    report.claims.insert("cpus:1".to_owned(), status);
+    site.input(Input::Framework(pool(), FrameworkEvent::Claims(report)));
+    assert_eq!(
+        [1, 2].map(|id| site.status(id).wait.unwrap().to_string()),
+        [
+            "waiting for room: it is next when commands of 'b0' end (one reaches its --timeout within 10 min)",
+            "queued behind the team's other batches: 'b1' is next",
+        ]
+    );
+}
+
+#[test]
+fn the_status_tells_of_a_preemption() {
     let mut site = Site::with(&[(1, 1)]);
-    let is_marked = |task: &TaskInfo| has_label(task.labels.as_ref(), REPEATED_LABEL);
     let first = site.offer(1);
     site.wait(Duration::from_secs(7));
     let labels = vec![v1::Label {
@@ -654,7 +687,7 @@ fn the_status_tells_of_a_preemption_and_the_next_run_is_marked() {
         site.status(0).preemptions.unwrap().to_string(),
         "1, with 7 s of work lost. The latest made way for 'report'"
     );
-    assert!(!is_marked(&first[0]) && is_marked(&site.offer(1)[0]));
+    assert_eq!(site.offer(1).len(), 1);
     let preemptions = Site::start(site.records).status(0).preemptions.unwrap();
     assert_eq!((preemptions.runs, preemptions.lost_millis), (1, 7000));
 }

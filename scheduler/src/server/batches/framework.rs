@@ -18,7 +18,7 @@ use model::claims::ClaimReport;
 use model::task_state::TaskStateExt as _;
 use model::{AgentId, FrameworkId, TaskId, teams};
 use runtime::{Actor, Context, Declaration, Node, Pid, local_message};
-use scheduler_batch::host::{Call, FrameworkEvent, PoolKey};
+use scheduler_batch::host::{Call, FrameworkEvent, PoolKey, Rest};
 use scheduler_core::backend::Backend as _;
 use tracing::debug;
 
@@ -154,7 +154,7 @@ impl PoolFramework {
 
     fn call(&mut self, call: Call, context: &mut Context<'_, Self>) -> Result<(), CallError> {
         match call {
-            Call::Launch(offer, tasks) => self.launch(offer, tasks, context),
+            Call::Launch(offer, tasks, rest) => self.launch(offer, tasks, rest, context),
             Call::Decline(offers) => self.decline(offers),
             Call::Revive => _ = self.driver.revive(Vec::new())?,
             Call::Suppress => _ = self.driver.suppress(Vec::new())?,
@@ -180,10 +180,22 @@ impl PoolFramework {
         Ok(())
     }
 
-    fn launch(&mut self, offer: OfferId, tasks: Vec<TaskInfo>, context: &Context<'_, Self>) {
+    fn launch(
+        &mut self,
+        offer: OfferId,
+        tasks: Vec<TaskInfo>,
+        rest: Rest,
+        context: &Context<'_, Self>,
+    ) {
         let ids: Vec<_> = tasks.iter().map(|it| it.task_id.clone()).collect();
+        let filters = match rest {
+            Rest::Refused => filters(),
+            Rest::Shared => Some(Filters {
+                refuse_seconds: Some(0.0),
+            }),
+        };
         // The offer may have been rescinded while its tasks were stored.
-        let Err(error) = self.driver.launch(vec![offer.clone()], tasks, filters()) else {
+        let Err(error) = self.driver.launch(vec![offer.clone()], tasks, filters) else {
             return;
         };
         self.decline(vec![offer]);

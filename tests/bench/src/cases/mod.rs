@@ -132,7 +132,7 @@ pub const CASES: &[Case] = &[
     },
     Case {
         name: "share.teams",
-        about: "a team with eight batches, a team with one, and a service",
+        about: "teams' shares, waits and killed work: with many batches, with a workflow, and with long and short commands",
         has_reference: false,
         run: share::run_teams,
     },

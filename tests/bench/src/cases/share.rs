@@ -2,6 +2,8 @@
 //!
 //! The services need a quarter of the CPUs at rest, and half of them at their peak.
 
+mod teams;
+
 use std::fs;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -9,6 +11,7 @@ use std::process::Command;
 use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
+pub use self::teams::run as run_teams;
 use super::run_batch::output;
 use crate::Result;
 use crate::http::PEER_TIMEOUT;
@@ -20,12 +23,6 @@ const SHARED: &str = "cpus:8;mem:8192";
 const HALVES: &str = "cpus:4;cpus(scheduler):4;mem:8192";
 const COMMANDS: usize = 200;
 const SERVICES: [&str; 4] = ["a", "b", "c", "d"];
-
-/// The teams in the order of their starts, each with the number of its batches.
-const TEAMS: [(&str, usize); 2] = [("lab", 8), ("shop", 1)];
-/// Number of each team's commands. They last beyond the measurement.
-const TEAM_COMMANDS: usize = 256;
-const TEAM_TIME: Duration = Duration::from_secs(50);
 
 /// Pause between two changes of the services.
 const PAUSE: Duration = Duration::from_secs(5);
@@ -91,54 +88,6 @@ fn measure(side: Side<'_>, resources: &str) -> Result<Figures> {
     })
 }
 
-/// Measures two teams that both want all CPUs. Their commands count their own starts in a file.
-pub fn run_teams(side: Side<'_>) -> Result<Figures> {
-    let (site, _cluster) = BusyCluster::start(side, SHARED)?;
-    let starts = || {
-        let count = |team| fs::metadata(site.folder.join(team)).map_or(0, |it| it.len());
-        TEAMS.map(|(team, _)| count(team) as f64)
-    };
-    thread::scope(|scope| {
-        let mut batches = Vec::new();
-        for (team, count) in TEAMS {
-            let site = &site;
-            let run = move || {
-                site.run_for_team(team, TEAM_COMMANDS / count)
-                    .map_err(|it| it.to_string())
-            };
-            batches.extend((0..count).map(|_| scope.spawn(run)));
-            sleep(PAUSE);
-        }
-        sleep(PAUSE);
-        let (began, before, mut samples) = (Instant::now(), starts(), Vec::new());
-        while began.elapsed() < TEAM_TIME {
-            samples.extend(metric(
-                site.master.into(),
-                "master/cpus_percent",
-                PEER_TIMEOUT,
-            )?);
-            sleep(SAMPLE_INTERVAL);
-        }
-        let after = starts();
-        let [many, one] = [0, 1].map(|team| after[team] - before[team]);
-        let start = site.time(2, || {
-            site.deploy("service", "a", 3600, "cpus: 1\ninstances: 2")
-        })?;
-        for batch in batches {
-            batch.join().map_err(|_| "a batch has panicked")??;
-        }
-        let allocated = samples.iter().sum::<f64>() / samples.len() as f64;
-        Ok(Figures::from([
-            (
-                "share of the team with one batch, %".to_owned(),
-                100.0 * one / (many + one),
-            ),
-            ("CPUs allocated, %".to_owned(), 100.0 * allocated),
-            ("start of a service, seconds".to_owned(), start),
-        ]))
-    })
-}
-
 fn wait_until(mut condition: impl FnMut() -> bool) -> Result<f64> {
     let started = Instant::now();
     while !condition() {
@@ -160,6 +109,8 @@ impl BusyCluster {
         local.args([
             "--agent_port=0",
             "--scheduler_port=0",
+            "--team_shares",
+            "--fair_share_timeout=5secs",
             &format!("--num_agents={AGENTS}"),
             &format!("--resources={resources}"),
         ]);
@@ -176,15 +127,6 @@ impl BusyCluster {
                 .env("MESOS_MASTER", self.master.to_string())
                 .args(arguments),
         )
-    }
-
-    fn run_for_team(&self, team: &str, commands: usize) -> Result<String> {
-        let (role, array) = (
-            format!("--role=teams/{team}"),
-            format!("--array=1-{commands}"),
-        );
-        let command = format!("echo >> {team}; sleep $((5 + {{}} % 4))");
-        self.mesos(&["run", &role, &array, "--cpus=1", "--workdir=.", &command])
     }
 
     /// Deploys a service or job whose tasks add their process IDs to a file.

@@ -144,6 +144,7 @@ pub async fn run_master(
     options.core.idle_offer_timeout = plan.idle_offer_timeout;
     options.core.preemption = plan.preemption;
     options.core.team_shares = plan.team_shares;
+    options.core.fair_share_timeout = plan.fair_share_timeout;
     options
         .core
         .weights

@@ -11,6 +11,9 @@ use zookeeper::model::Settings;
 pub use self::teams::Chore;
 use crate::faults::{self, Fault};
 
+/// The wait of a team before it preempts. It is short, so that preemptions happen.
+pub const FAIR_SHARE_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// Duration of tasks that run until they are killed.
 const FOR_EVER: Duration = Duration::from_secs(100_000);
 
@@ -58,6 +61,7 @@ pub struct MasterPlan {
     pub idle_offer_timeout: Option<Duration>,
     pub preemption: bool,
     pub team_shares: bool,
+    pub fair_share_timeout: Duration,
     /// Weight of the role `*`, unless it has the default.
     pub weight: Option<f64>,
     pub storage: StoragePlan,
@@ -279,6 +283,7 @@ impl Plan {
             idle_offer_timeout: None,
             preemption: false,
             team_shares: false,
+            fair_share_timeout: FAIR_SHARE_TIMEOUT,
             weight: None,
             storage: StoragePlan {
                 slow: choose(rng, &[0, 0, 100, 1_500]).pipe(Duration::from_millis),

@@ -8,7 +8,7 @@ fn earmark(cluster: &mut Cluster, agent: &str, list: &[(&str, &str)]) {
         role: role(name),
         amounts: amounts(text),
         is_urgent: true,
-        scope: None,
+        is_quota_only: false,
     };
     let (agent_id, earmarks) = (agent.into(), list.iter().map(earmark).collect());
     cluster.tell(UpdateEarmarks { agent_id, earmarks });
@@ -84,7 +84,7 @@ fn an_earmark_keeps_its_quota_from_less_urgent_frameworks_on_all_agents() {
                 role: role("team"),
                 amounts: amounts("cpus:1"),
                 is_urgent: name == "web",
-                scope: None,
+                is_quota_only: false,
             });
             cluster.tell(UpdateEarmarks {
                 agent_id: "away".into(),
@@ -116,14 +116,15 @@ fn a_guarantee_leaves_the_earmarks_of_its_own_role() {
 }
 
 #[test]
-fn an_earmark_with_a_scope_binds_only_the_frameworks_in_it() {
+fn an_earmark_of_quota_alone_leaves_the_agent_to_other_roles() {
     let mut cluster = Cluster::new();
+    cluster.set_quota("lab", "", "cpus:4");
     let earmarks = vec![Earmark {
         framework_id: "large".into(),
         role: role("lab"),
         amounts: amounts("cpus:3"),
         is_urgent: false,
-        scope: Some(Branch::Role(role("lab"))),
+        is_quota_only: true,
     }];
     let agent_id = "s".into();
     cluster.tell(UpdateEarmarks { agent_id, earmarks });

@@ -4,7 +4,6 @@ use model::claims::{Claim, ClaimState, ClaimStatus};
 use model::{Quantities, Role};
 
 use super::search::Prospect;
-use super::shares::Collected;
 use super::{ANSWER_TIME, Planner, Request};
 use crate::allocator::{Limits, consumption};
 use crate::claims::room::{Room, Victim, quota_of};
@@ -71,9 +70,7 @@ impl<'a> Planner<'a> {
         let Some(room) = self.quotas.get(role) else {
             return Ok(None);
         };
-        let collected = Collected::default();
-        let donors = self.donors(claim, room, &collected);
-        let rest = donors.fold(excess.clone() - &room.ending, |rest, (_, it)| rest - it);
+        let rest = excess.clone() - &room.ending - &self.donated(claim, room, &Quantities::new());
         if let Some((name, limit)) = limits.iter().find(|(name, _)| !rest.get(name).is_zero()) {
             let message = format!("the quota of role '{role}' limits {name} to {limit}");
             return Err(ClaimStatus::new(ClaimState::OverQuota, message));
@@ -105,7 +102,7 @@ impl<'a> Planner<'a> {
         }
         let all = self.master.holds.iter().map(|(_, it)| &it.earmark);
         let others =
-            all.filter(|it| it.binds(&claim.role, self.framework.id()) && it.role.is_within(role));
+            all.filter(|it| it.framework_id != *self.framework.id() && it.role.is_within(role));
         others.fold(Quantities::new(), |sum, it| sum + &it.amounts)
     }
 

@@ -1,20 +1,20 @@
 //! The search for the agent on which a task of a claim gets room soonest.
 
+use std::collections::BTreeMap;
 use std::ops::Bound;
+use std::time::Duration;
 
 use messages::v1::DomainInfo;
 use messages::v1::framework_info::capability::Type;
-use model::claims::{AgentSet, Claim, ClaimState};
+use model::claims::{AgentSet, ClaimState};
 use model::{AgentId, Quantities};
 
 use super::limits::Admission;
-use super::shares::Collected;
 use super::{Planner, Request};
 use crate::agents::Agent;
 use crate::allocator::smaller;
-use crate::claims::holds::{Precedence, Timing};
-use crate::claims::room::{Room, Victim};
-use crate::claims::{Hold, Purpose};
+use crate::claims::holds::{Hold, Precedence, Timing};
+use crate::claims::room::{Room, Victim, claimable};
 
 /// The way in which a task would get its room, the best first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,6 +24,8 @@ pub(super) enum Prospect {
     Ending,
     Preempting,
     AfterBatches,
+    /// The end of any batch's task frees enough, and the allocator offers that by fair shares. So it needs no hold.
+    InTurn,
     AfterOthers,
 }
 
@@ -34,20 +36,22 @@ pub(super) struct Choice<'a> {
     pub(super) load: u32,
     pub(super) prospect: Prospect,
     pub(super) victims: Vec<Victim<'a>>,
-    pub(super) collected: Collected,
+    /// The amounts that are neither unused nor about to be.
+    missing: Quantities,
     pub(super) timing: Timing,
     pub(super) rank: Rank<'a>,
 }
+
+pub(super) type Choices<'a> = BTreeMap<Rank<'a>, Choice<'a>>;
 
 /// The criteria for an agent, the most important first. The least is the best.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Rank<'a> {
     prospect: Prospect,
+    /// A kill for a fair share ignores this, since lost work counts more than the spread of a batch.
     crowding: u32,
     /// Whether further tasks must be killed for quota, beside the victims on this agent.
     needs_more_victims: bool,
-    /// Whether a victim has been preempted before.
-    repeats_preemption: bool,
     /// A claim that waits for tasks stays on its agent, or it would lose what it has collected.
     is_move: bool,
     /// The work of the victims, or else the fraction of the needs that is missing, in thousandths.
@@ -60,7 +64,7 @@ impl Prospect {
         match self {
             Self::Ready => ClaimState::Ready,
             Self::Ending | Self::Preempting => ClaimState::Clearing,
-            Self::AfterBatches | Self::AfterOthers => ClaimState::Waiting,
+            Self::AfterBatches | Self::InTurn | Self::AfterOthers => ClaimState::Waiting,
         }
     }
 }
@@ -152,41 +156,38 @@ impl<'a> Planner<'a> {
             borrowed.unwrap_or_else(|| wanted_and_unused(self.held_for_others(request, agent)));
         let missing = wanted.clone() - &unused - &room.ending;
 
-        let is_starved = request.is_starved(self.now);
+        let is_starved = request.patience == Some(Duration::ZERO) && !request.has_wasted_kills();
         let victims = if missing.is_empty() {
             None
         } else if request.may_preempt() {
             let roles = (&claim.role, shortage.map(|it| it.role));
             room.victims(&missing, roles, &self.budget, |_| true)
-        } else if is_starved {
-            self.victims_for_share(claim, room, &missing)
+        } else if is_starved && self.is_next_to_preempt(&claim.role, room) {
+            self.victims_for_share(request, room, &missing)
         } else {
             None
         };
         // Borrowed room doesn't count as collected in the next plan.
-        let is_held = request.held.contains_key(agent.id())
-            && (self.former_hold(request, agent)).is_none_or(|it| it.timing() != Timing::Backfill);
-        let collected = if is_held && load == 0 {
-            let former = self.former_hold(request, agent);
-            Collected {
-                amounts: smaller(claim.needs.clone(), &room.unused),
-                scope: former.and_then(|it| it.earmark.scope.clone()),
-            }
-        } else {
-            Collected::default()
-        };
+        let former = request.held.get(agent.id()).copied();
+        let is_held = former.is_some_and(|hold| hold.timing() != Timing::Backfill);
+        let collects = is_held && load == 0;
         let mut timing = Timing::Unknown;
         let prospect = if is_backfill {
             timing = Timing::Backfill;
             Prospect::Ready
         } else if unused.contains(&wanted) {
             // Free room is a matter of fair shares, unless the claim has collected it or an offer or a limit blocks it.
-            (claim.urgent
-                || shortage.is_some()
-                || (is_held && load == 0)
-                || self.idle_offers(agent).next().is_some())
-            .then_some(Prospect::Ready)?
-        } else if (claim.urgent || is_starved) && missing.is_empty() {
+            let is_blocked = || {
+                let idle = self
+                    .idle_offers(agent)
+                    .map(|offer| claimable(offer.resources(), &claim.role));
+                !idle
+                    .fold(room.unused.clone(), |rest, offered| rest - &offered)
+                    .contains(&wanted)
+            };
+            (claim.urgent || shortage.is_some() || collects || is_blocked())
+                .then_some(Prospect::Ready)?
+        } else if (claim.urgent || is_starved && is_held) && missing.is_empty() {
             Prospect::Ending
         } else if victims.is_some() {
             Prospect::Preempting
@@ -196,24 +197,34 @@ impl<'a> Planner<'a> {
             let start = start.filter(|_| !claim.urgent && !awaited.is_empty());
             timing = start.map_or(Timing::Unknown, Timing::StartsBy);
             // Tasks that have borrowed its room may be of a poorer batch, but they don't delay its start.
-            let former = self.former_hold(request, agent).filter(|_| load == 0);
             let is_on_time = matches!(
                 (start, former.map(Hold::timing)),
-                (Some(start), Some(Timing::StartsBy(former))) if start <= former
+                (Some(start), Some(Timing::StartsBy(former))) if load == 0 && start <= former
             );
-            self.prospect_of_waiting(claim, room, &collected, awaited)
-                .or(is_on_time.then_some(Prospect::AfterBatches))?
+            let collected = collects.then(|| smaller(claim.needs.clone(), &room.unused));
+            let rest = awaited.clone() - &self.donated(claim, room, &collected.unwrap_or_default());
+            let needs_hold = claim.urgent || collects || shortage.is_some();
+            if rest.is_empty() && !needs_hold && room.any_end_frees(&claim.needs, &awaited) {
+                Prospect::InTurn
+            } else if rest.is_empty() || is_on_time {
+                Prospect::AfterBatches
+            } else {
+                (claim.urgent && room.of_others.contains(&rest)).then_some(Prospect::AfterOthers)?
+            }
         };
         let work = victims
             .as_ref()
             .map(|all| all.iter().map(|it| it.work).sum());
         let rank = Rank {
             prospect,
-            crowding: load + u32::from(!claim.preferred.contains(agent.id())),
+            crowding: if claim.urgent || victims.is_none() {
+                load + u32::from(!claim.preferred.contains(agent.id()))
+            } else {
+                0
+            },
             needs_more_victims: shortage
                 .zip(victims.as_ref())
                 .is_some_and(|(it, victims)| !it.is_ended_by(victims)),
-            repeats_preemption: victims.iter().flatten().any(|it| it.was_preempted),
             is_move: !is_held && prospect != Prospect::Preempting,
             cost: (1000.0 * work.unwrap_or_else(|| missing.largest_fraction_of(&claim.needs)))
                 as u64,
@@ -224,7 +235,7 @@ impl<'a> Planner<'a> {
             load,
             prospect,
             victims: victims.unwrap_or_default(),
-            collected,
+            missing,
             timing,
             rank,
         })
@@ -234,39 +245,38 @@ impl<'a> Planner<'a> {
     fn held_for_others(&self, request: &Request<'_>, agent: &Agent) -> Quantities {
         let (claim, id) = (request.claim, self.framework.id());
         let new = (Precedence::of_claim(claim.urgent), request.history.since);
-        let former = self.former_hold(request, agent);
+        let former = request.held.get(agent.id()).copied();
         let own = (former.filter(|it| it.timing() != Timing::Backfill)).map_or(new, Hold::rank);
         let holds = self.master.holds.on(agent.id()).iter();
         let ahead = holds
-            .filter(|it| it.earmark.binds(&claim.role, id) && it.rank() <= own)
+            .filter(|it| it.earmark.binds(id) && it.rank() <= own)
             .filter(|it| it.timing() != Timing::Backfill);
         ahead.fold(Quantities::new(), |sum, it| sum + &it.earmark.amounts)
     }
 
-    /// Returns a claim's first hold on an agent, from the plan before this one.
-    pub(super) fn former_hold(&self, request: &Request<'_>, agent: &Agent) -> Option<&'a Hold> {
-        let mut holds = self.master.holds.on(agent.id()).iter();
-        holds.find(|it| {
-            it.earmark.framework_id == *self.framework.id()
-                && matches!(&it.purpose, Purpose::Claim { name, .. } if name == request.name)
-        })
+    /// Notes whether a claim's team is starved or has its share, by the choices for its first task.
+    pub(super) fn judge_share(&mut self, request: &Request<'a>, choices: &Choices<'a>) {
+        let role = &request.claim.role;
+        let mut rooms = self.agents.values().filter_map(|plan| plan.rooms.get(role));
+        if (choices.values()).any(|choice| self.could_preempt(request, choice)) {
+            self.decisions.starved.insert(role.clone());
+        } else if self.master.starvation.waited(role, self.now).is_some()
+            && rooms.all(|room| self.has_its_share(request.claim, room))
+        {
+            self.decisions.served.insert(role.clone());
+        }
     }
 
-    /// Returns whose running tasks have the missing amounts, if the claim may wait for them.
-    fn prospect_of_waiting(
-        &self,
-        claim: &Claim,
-        room: &Room<'a>,
-        collected: &Collected,
-        missing: Quantities,
-    ) -> Option<Prospect> {
-        let donors = self.donors(claim, room, collected);
-        match donors.fold(missing, |rest, (_, it)| rest - it) {
-            rest if rest.is_empty() => Some(Prospect::AfterBatches),
-            rest => {
-                (claim.urgent && room.of_others.contains(&rest)).then_some(Prospect::AfterOthers)
-            }
-        }
+    /// Returns whether a claim for a fair share has victims on an agent, or will once its team has waited.
+    fn could_preempt(&self, request: &Request<'a>, choice: &Choice<'a>) -> bool {
+        let plan = self.agents.get(choice.agent.id());
+        let room = plan.and_then(|plan| plan.rooms.get(&request.claim.role));
+        choice.prospect == Prospect::Ending
+            || !choice.missing.is_empty()
+                && room.is_some_and(|room| {
+                    self.victims_for_share(request, room, &choice.missing)
+                        .is_some()
+                })
     }
 }
 

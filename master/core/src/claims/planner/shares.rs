@@ -1,182 +1,98 @@
-//! Decides whose room a claim for a fair share may collect.
+//! Decides whose room a claim for a fair share may collect, and whose tasks it may kill.
 //!
 //! Two frameworks are compared at the first level at which they differ: their teams, their people, or themselves. So
 //! further frameworks get a team or a person no greater share.
 
 use std::collections::BTreeMap;
 
-use model::claims::Claim;
-use model::{FrameworkId, Quantities};
+use model::claims::{Claim, ClaimState};
+use model::{FrameworkId, Quantities, Role};
 
-use super::Planner;
-use crate::allocator::Branch;
-use crate::claims::Purpose;
-use crate::claims::room::{Room, Victim};
-use crate::frameworks::Framework;
+use super::{Planner, Request};
+use crate::allocator::{Branch, smaller};
+use crate::claims::room::{Room, Victim, dying};
+use crate::claims::{Claimant, Purpose};
 use crate::master::Master;
 
-/// The amounts of all branches.
 #[derive(Default)]
 pub(super) struct Shares {
-    used: BTreeMap<Branch, Quantities>,
-    /// The holds that collect room from outside of each branch, without the claimant's.
-    held: BTreeMap<Branch, Quantities>,
-    /// The part of those that doesn't belong to younger claims for a fair share.
-    held_earlier: BTreeMap<Branch, Quantities>,
+    branches: BTreeMap<Branch, Account>,
+    /// Whether a preempted task has yet to end.
+    has_victims: bool,
 }
 
-/// The part of a task's needs that its hold on an agent has collected.
-#[derive(Default)]
-pub(super) struct Collected {
-    pub(super) amounts: Quantities,
-    /// The scope of that hold. Nothing was collected from the frameworks outside of it.
-    pub(super) scope: Option<Branch>,
-}
-
-impl Collected {
-    fn taken_from(&self, framework: &Framework) -> Quantities {
-        match &self.scope {
-            Some(scope) if !is_in(scope, framework) => Quantities::new(),
-            _ => self.amounts.clone(),
-        }
-    }
+#[derive(Clone, Default)]
+struct Account {
+    /// The amounts of its tasks, without those that are being killed.
+    used: Quantities,
+    /// The holds of frameworks other than the claimant.
+    held: Quantities,
+    /// The part of those that waits for no running task.
+    gained: Quantities,
+    has_claims: bool,
 }
 
 impl Shares {
     fn of(master: &Master, claimant: &FrameworkId) -> Self {
         let mut shares = Self::default();
         for (id, framework) in master.frameworks.view().registered() {
+            let has_claims =
+                id == claimant || master.claimants.get(id).is_some_and(Claimant::wants_share);
             for role in framework.roles() {
-                let used = framework.used().filter(|it| it.allocation() == Some(role));
+                let used = framework
+                    .used()
+                    .filter(|part| part.allocation() == Some(role));
                 let amounts = used.scalar_quantities();
-                for branch in Branch::path(role, id) {
-                    *shares.used.entry(branch).or_default() += &amounts;
-                }
+                shares.edit(role, id, |account| {
+                    account.used += &amounts;
+                    account.has_claims |= has_claims;
+                });
             }
         }
-        let histories = master
-            .claimants
-            .get(claimant)
-            .map(|it| it.histories.values());
-        let since = histories.and_then(|all| all.map(|it| it.since).min());
-        let holds = master.holds.iter().map(|(_, it)| it);
-        for hold in holds.filter(|it| it.earmark.framework_id != *claimant) {
+        for (task, role) in dying(master).filter_map(|task| Some((task, task.role()?))) {
+            let amounts = task.resources().scalar_quantities();
+            shares.edit(role, task.framework(), |account| account.used -= &amounts);
+            shares.has_victims |= task.is_preempted();
+        }
+        let holds = master.holds.iter().map(|(_, hold)| hold);
+        for hold in holds.filter(|hold| hold.earmark.framework_id != *claimant) {
             let earmark = &hold.earmark;
-            let is_younger = !earmark.is_urgent
-                && matches!(hold.purpose, Purpose::Claim { .. })
-                && since.is_some_and(|own| (own, claimant) < (hold.since, &earmark.framework_id));
-            let path = Branch::path(&earmark.role, &earmark.framework_id).into_iter();
-            for branch in path
-                .rev()
-                .take_while(|it| Some(it) != earmark.scope.as_ref())
-            {
-                if !is_younger {
-                    *shares.held_earlier.entry(branch.clone()).or_default() += &earmark.amounts;
+            let waits = matches!(hold.purpose, Purpose::Claim { state, .. } if state == ClaimState::Waiting);
+            shares.edit(&earmark.role, &earmark.framework_id, |account| {
+                account.held += &earmark.amounts;
+                if !waits {
+                    account.gained += &earmark.amounts;
                 }
-                *shares.held.entry(branch).or_default() += &earmark.amounts;
-            }
+            });
         }
         shares
+    }
+
+    fn edit(&mut self, role: &Role, framework: &FrameworkId, change: impl Fn(&mut Account)) {
+        for branch in Branch::path(role, framework) {
+            change(self.branches.entry(branch).or_default());
+        }
+    }
+
+    fn account(&self, branch: &Branch) -> Account {
+        self.branches.get(branch).cloned().unwrap_or_default()
     }
 }
 
 impl<'a> Planner<'a> {
-    /// Iterates over the batches in a room whose tasks a claim may wait for, with the amounts of those tasks.
+    /// Returns the amounts of the batches' tasks in a room that a claim may wait for.
     ///
     /// The `collected` amounts still count as theirs. Otherwise a large task would lose its right halfway.
-    pub(super) fn donors<'b>(
-        &'b self,
-        claim: &'b Claim,
-        room: &'b Room<'a>,
-        collected: &'b Collected,
-    ) -> impl Iterator<Item = (&'a Framework, &'b Quantities)> {
-        let frameworks = &self.master.frameworks;
-        let batches = room.of_batches.iter();
-        batches
-            .filter_map(move |(id, amounts)| Some((frameworks.get(id)?.as_ref(), amounts)))
-            .filter(move |(it, _)| claim.urgent || self.is_poorer(claim, it, room, collected))
-    }
-
-    /// Returns the scope for a hold that collects from these donors: the narrowest branch that has them and the
-    /// claimant. It has none if no batch outside of that branch waits, since it then takes from nobody.
-    pub(super) fn scope_among(
-        &self,
-        claim: &Claim,
-        donors: impl Iterator<Item = &'a Framework>,
-    ) -> Option<Branch> {
-        let mut path = Branch::path(&claim.role, self.framework.id());
-        path.pop();
-        for donor in donors {
-            path.retain(|it| is_in(it, donor));
-        }
-        let claimants = self.master.claimants.iter();
-        let mut waiting = claimants
-            .filter(|(_, it)| !it.is_urgent && !it.histories.is_empty())
-            .filter_map(|(id, _)| self.master.frameworks.get(id));
-        path.pop()
-            .filter(|scope| waiting.any(|it| !is_in(scope, it)))
-    }
-
-    /// Returns whether the claimant's team has so little that it may preempt a batch in one of the examined rooms.
-    ///
-    /// It ignores holds. They move between a team's batches, which would keep resetting the time of starvation.
-    pub(super) fn is_entitled(&self, claim: &Claim) -> bool {
-        let config = &self.master.config;
-        if claim.urgent || !config.team_shares || !config.preemption {
-            return false;
-        }
-        let rooms = self
-            .agents
-            .values()
-            .filter_map(|it| it.rooms.get(&claim.role));
-        let batches = rooms.flat_map(|room| room.of_batches.keys().map(move |id| (*id, room)));
-        let mut distinct = batches.collect::<BTreeMap<_, _>>().into_iter();
-        distinct.any(|(id, room)| {
-            self.rival_teams(claim, id)
-                .is_some_and(|teams| self.stays_poorer(&teams, &claim.needs, &claim.needs, room))
-        })
-    }
-
-    /// Chooses tasks of other teams, each of which then still has as great a share as the claimant's. So no team can
-    /// preempt in return.
-    pub(super) fn victims_for_share(
+    pub(super) fn donated(
         &self,
         claim: &Claim,
         room: &Room<'a>,
-        missing: &Quantities,
-    ) -> Option<Vec<Victim<'a>>> {
-        let can_lose = |victim: &Victim<'_>, lost: &Quantities| {
-            let teams = self.rival_teams(claim, victim.task.framework());
-            teams.is_some_and(|teams| {
-                // The holds so far may all come from the victim's team. If the younger ones counted too, the batches of
-                // one team would keep each other from preempting.
-                let of_peers = self.shares().held_earlier.get(&teams.0).cloned();
-                let held = of_peers.unwrap_or_default() + &self.held;
-                self.stays_poorer(&teams, &(held.clone() + &claim.needs), &(held + lost), room)
-            })
-        };
-        let roles = (&claim.role, None);
-        let victims = room.victims(missing, roles, &self.budget, |it| can_lose(it, &it.amounts))?;
-        let lost = (victims.iter()).fold(Quantities::new(), |sum, it| sum + &it.amounts);
-        (victims.iter().all(|it| can_lose(it, &lost))).then_some(victims)
-    }
-
-    /// Returns the first roles in which the claimant and another framework differ, unless they are in the same one.
-    fn rival_teams(&self, claim: &Claim, other: &FrameworkId) -> Option<(Branch, Branch)> {
-        let branches = self.rival_branches(claim, self.master.frameworks.get(other)?);
-        branches.filter(|it| matches!(it, (Branch::Role(_), Branch::Role(_))))
-    }
-
-    /// Returns whether the claimant's team would have no greater share after a gain than its rival after a loss.
-    fn stays_poorer(
-        &self,
-        (own, rival): &(Branch, Branch),
-        gain: &Quantities,
-        loss: &Quantities,
-        room: &Room<'_>,
-    ) -> bool {
-        let (of_own, of_rival) = (self.used_by(own) + gain, self.used_by(rival) - loss);
-        self.share(own, &of_own, room) <= self.share(rival, &of_rival, room)
+        collected: &Quantities,
+    ) -> Quantities {
+        let batches = room.of_batches.iter();
+        let donors =
+            batches.filter(|(id, _)| claim.urgent || self.is_poorer(claim, id, room, collected));
+        donors.fold(Quantities::new(), |sum, (_, amounts)| sum + amounts)
     }
 
     /// Returns whether the claimant's branch would, with a further task, have no greater share than that of another
@@ -184,66 +100,132 @@ impl<'a> Planner<'a> {
     fn is_poorer(
         &self,
         claim: &Claim,
-        other: &Framework,
+        other: &FrameworkId,
         room: &Room<'_>,
-        collected: &Collected,
+        collected: &Quantities,
     ) -> bool {
         let Some((own, rival)) = self.rival_branches(claim, other) else {
             return false;
         };
         // The holds so far may all come from the rival.
-        let held = self.held_by_peers(&own) + &self.held;
-        let of_rival = self.used_by(&rival) + &collected.taken_from(other) - &held;
-        let of_own = self.used_by(&own) + &held;
-        let share = |branch: &Branch, amounts: Quantities| self.share(branch, &amounts, room);
+        let account = self.shares().account(&own);
+        let held = account.held + &self.held;
+        let of_rival = self.shares().account(&rival).used + collected - &held;
+        let of_rival = self.share(&rival, &of_rival, room);
+        let of_own = account.used + &held;
         if self.held.is_empty() && self.framework.used().is_empty() {
-            of_own.is_empty() || share(&own, of_own) < share(&rival, of_rival)
+            of_own.is_empty() || self.share(&own, &of_own, room) < of_rival
         } else {
-            share(&own, of_own + &claim.needs) <= share(&rival, of_rival)
+            self.share(&own, &(of_own + &claim.needs), room) <= of_rival
         }
     }
 
+    /// Returns whether no other team with a batch in a room has a greater share than the claimant's.
+    pub(super) fn has_its_share(&self, claim: &Claim, room: &Room<'_>) -> bool {
+        let share = |team: &Branch| self.share(team, &self.shares().account(team).used, room);
+        let mut teams = (room.of_batches.keys()).filter_map(|id| self.rival_teams(claim, id));
+        teams.all(|(own, rival)| share(&own) >= share(&rival))
+    }
+
+    /// Returns whether it is a team's turn to preempt: no victim is dying, and no poorer team has waited long enough.
+    pub(super) fn is_next_to_preempt(&self, role: &Role, room: &Room<'_>) -> bool {
+        let share = |role: &Role, planned: &Quantities| {
+            let team = Branch::Role(role.clone());
+            let Account { used, gained, .. } = self.shares().account(&team);
+            self.share(&team, &(used + &gained + planned), room)
+        };
+        let timeout = self.master.config.fair_share_timeout;
+        let mut overdue = self.master.starvation.overdue(timeout, self.now);
+        let is_poorer = |other: &Role| {
+            other != role && share(other, &Quantities::new()) < share(role, &self.held)
+        };
+        !self.shares().has_victims && !overdue.any(is_poorer)
+    }
+
+    /// Chooses tasks of other teams to kill for a fair share. Those that soon reach their time limits are left alone.
+    pub(super) fn victims_for_share(
+        &self,
+        request: &Request<'_>,
+        room: &Room<'a>,
+        missing: &Quantities,
+    ) -> Option<Vec<Victim<'a>>> {
+        let patience = request.patience? + self.master.config.fair_share_timeout;
+        let can_lose = |victim: &Victim<'_>, lost: &Quantities| {
+            let end = victim.task.deadline(self.survey.now);
+            end.is_none_or(|end| end.since(self.survey.now) > patience)
+                && self.can_lose(request.claim, victim, lost, room)
+        };
+        let roles = (&request.claim.role, None);
+        let victims = room.victims(missing, roles, &self.budget, |victim| {
+            can_lose(victim, &victim.amounts)
+        })?;
+        let lost = (victims.iter()).fold(Quantities::new(), |sum, victim| sum + &victim.amounts);
+        (victims.iter().all(|victim| can_lose(victim, &lost))).then_some(victims)
+    }
+
+    /// Returns whether a victim's team keeps its own share without the `lost` amounts, in whole tasks. It must also stay
+    /// richer than the claimant's team is now, so that the allocator would have given that team the room as well.
+    fn can_lose(
+        &self,
+        claim: &Claim,
+        victim: &Victim<'_>,
+        lost: &Quantities,
+        room: &Room<'_>,
+    ) -> bool {
+        let Some((own, rival)) = self.rival_teams(claim, victim.task.framework()) else {
+            return false;
+        };
+        let Account { used, gained, .. } = self.shares().account(&own);
+        let gained = gained + &self.held;
+        let gain = gained.clone() + &claim.needs;
+        // A team at most doubles at a time, since its tasks may turn out to be short.
+        let is_modest =
+            gained.is_empty() || self.share(&own, &gain, room) <= self.share(&own, &used, room);
+        let kept = self.shares().account(&rival).used - &gained - lost;
+        let rounded_up = smaller(victim.amounts.clone(), &claim.needs) + &kept;
+        is_modest
+            && self.share(&rival, &kept, room) > self.share(&own, &(used + &gained), room)
+            && self.share(&rival, &rounded_up, room) > self.even_share(&rival, room)
+    }
+
+    /// Returns the share that a team and its siblings would have if they divided their room evenly.
+    fn even_share(&self, team: &Branch, room: &Room<'_>) -> f64 {
+        let (mut all, mut weights) = (Quantities::new(), 0.0);
+        for (branch, account) in &self.shares().branches {
+            if branch.is_sibling_role_of(team) && (account.has_claims || !account.used.is_empty()) {
+                all = all + &account.used + &account.gained;
+                weights += self.weight(branch);
+            }
+        }
+        all.largest_fraction_of(&room.total) / weights
+    }
+
+    /// Returns the first roles in which the claimant and another framework differ, unless they are in the same one.
+    fn rival_teams(&self, claim: &Claim, other: &FrameworkId) -> Option<(Branch, Branch)> {
+        let branches = self.rival_branches(claim, other);
+        branches.filter(|pair| matches!(pair, (Branch::Role(_), Branch::Role(_))))
+    }
+
     /// Returns the first branches in which the claimant and another framework differ.
-    fn rival_branches(&self, claim: &Claim, other: &Framework) -> Option<(Branch, Branch)> {
+    fn rival_branches(&self, claim: &Claim, other: &FrameworkId) -> Option<(Branch, Branch)> {
         let own = Branch::path(&claim.role, self.framework.id());
-        let rival = Branch::path(other.roles().first()?, other.id());
+        let rival = Branch::path(self.master.frameworks.get(other)?.roles().first()?, other);
         own.into_iter().zip(rival).find(|(own, rival)| own != rival)
     }
 
     fn share(&self, branch: &Branch, amounts: &Quantities, room: &Room<'_>) -> f64 {
-        let weight = match branch {
-            Branch::Role(role) => self.master.weights.get(role),
-            _ => None,
-        };
-        amounts.largest_fraction_of(&room.total) / weight.unwrap_or(&1.0)
+        amounts.largest_fraction_of(&room.total) / self.weight(branch)
     }
 
-    fn used_by(&self, branch: &Branch) -> Quantities {
-        let used = match branch {
-            Branch::Framework(id) => {
-                let framework = self.master.frameworks.get(id);
-                framework.map(|it| it.used().scalar_quantities())
-            }
-            _ => self.shares().used.get(branch).cloned(),
-        };
-        used.unwrap_or_default()
-    }
-
-    fn held_by_peers(&self, branch: &Branch) -> Quantities {
+    fn weight(&self, branch: &Branch) -> f64 {
         match branch {
-            Branch::Framework(_) => Quantities::new(),
-            _ => self.shares().held.get(branch).cloned().unwrap_or_default(),
+            Branch::Role(role) => self.master.weights.get(role).copied().unwrap_or(1.0),
+            _ => 1.0,
         }
     }
 
     /// Sums up the branches at the first use, which most plans never reach.
     fn shares(&self) -> &Shares {
-        self.shares
-            .get_or_init(|| Shares::of(self.master, self.framework.id()))
+        (self.shares).get_or_init(|| Shares::of(self.master, self.framework.id()))
     }
-}
-
-fn is_in(branch: &Branch, framework: &Framework) -> bool {
-    let mut roles = framework.roles().iter();
-    roles.any(|role| branch.contains(role, framework.id()))
 }

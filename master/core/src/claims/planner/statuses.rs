@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use model::claims::{ClaimState, ClaimStatus};
+use model::claims::{ClaimState, ClaimStatus, within};
 use model::{FrameworkId, Role, teams};
 
 use super::limits::{Admission, Shortage};
 use super::search::{Choice, Prospect};
 use super::{Planner, Request};
 use crate::agents::Agent;
+use crate::claims::holds::Timing;
 use crate::claims::keeps_places;
 use crate::claims::room::claimable;
 use crate::confinement::acting_principal;
@@ -51,19 +52,33 @@ impl Planner<'_> {
                 let names = self.names(choice.victims.iter().map(|it| it.task.framework()));
                 format!("the master preempts tasks of {names} on {host}")
             }
-            Prospect::AfterBatches | Prospect::AfterOthers => {
+            Prospect::AfterBatches | Prospect::InTurn | Prospect::AfterOthers => {
                 let names = self.names(agent.used().keys().filter(|it| *it != self.framework.id()));
-                let cause = match request.history.starved_since {
-                    Some(_) => "the master may preempt them for its team's share",
-                    None if self.master.config.preemption && !request.claim.urgent => {
-                        "none is preempted for it"
-                    }
-                    None => self.cause_of_waiting(),
-                };
-                format!("it is next on {host}, when running tasks of {names} end ({cause})")
+                let outlook = self.outlook(request, choice);
+                if choice.prospect == Prospect::InTurn {
+                    format!("it takes its turn when running tasks of {names} end ({outlook})")
+                } else {
+                    format!("it is next on {host}, when running tasks of {names} end ({outlook})")
+                }
             }
         };
         ClaimStatus::new(choice.prospect.state(), message)
+    }
+
+    /// Says when a wait for running tasks ends at the latest.
+    fn outlook(&self, request: &Request<'_>, choice: &Choice<'_>) -> String {
+        let is_starved = self.decisions.starved.contains(&request.claim.role);
+        match (request.patience.filter(|_| is_starved), choice.timing) {
+            (Some(rest), _) => format!("the master preempts for the team's share {}", within(rest)),
+            (None, Timing::StartsBy(time)) => format!(
+                "they reach their time limits {}",
+                within(time.since(self.survey.now))
+            ),
+            _ if self.master.config.preemption && !request.claim.urgent => {
+                "none is preempted for it".to_owned()
+            }
+            _ => self.cause_of_waiting().to_owned(),
+        }
     }
 
     fn describe_shortage(&self, shortage: &Shortage<'_>) -> ClaimStatus {
@@ -109,26 +124,19 @@ impl Planner<'_> {
                 ClaimState::NeverFits,
                 format!("the master has found no suitable agent with {needs} for role '{role}'"),
             ),
-            Some(agent) if agent.used().is_empty() && !request.claim.urgent => {
-                let message = format!("{} is free, and fair shares decide", agent.hostname());
-                (ClaimState::NoRoom, message)
-            }
-            Some(agent) if !request.claim.urgent => {
-                let names = self.names(agent.used().keys());
-                let message = format!(
-                    "no batch with a greater share is in its way; tasks of {names} run on {}",
-                    agent.hostname()
-                );
-                (ClaimState::NoRoom, message)
-            }
             Some(agent) => {
                 let names = self.names(agent.used().keys());
-                (
-                    ClaimState::NoRoom,
+                let host = agent.hostname();
+                let message = if request.claim.urgent {
+                    format!("running tasks of {names}, or earlier claims, fill the suitable agents")
+                } else if agent.used().is_empty() {
+                    format!("{host} is free, and fair shares decide")
+                } else {
                     format!(
-                        "running tasks of {names}, or earlier claims, fill the suitable agents"
-                    ),
-                )
+                        "no batch with a greater share is in its way; tasks of {names} run on {host}"
+                    )
+                };
+                (ClaimState::NoRoom, message)
             }
         };
         ClaimStatus::new(state, message)

@@ -199,16 +199,6 @@ fn the_task_with_the_least_work_is_killed_and_told_why() {
 }
 
 #[test]
-fn a_task_that_repeats_a_preempted_one_is_chosen_last() {
-    for (cpus, victims) in [(2.0, &["b"][..]), (4.0, &["a", "b"])] {
-        let mut shared = Shared::new(&[]);
-        shared.launch("a", 2, |task| task.labels = labels(REPEATED_LABEL));
-        shared.launch("b", 2, |_| {});
-        assert_eq!(killed(&shared.claim(&urgent(cpus), 3).1), victims);
-    }
-}
-
-#[test]
 fn a_victim_gets_its_grace_period_up_to_the_limit() {
     let policy = |seconds: i64| {
         let nanoseconds = seconds * 1_000_000_000;
@@ -342,8 +332,8 @@ fn room_is_freed_if_it_stays_unused_or_the_claim_is_not_renewed() {
 #[test]
 fn a_claim_that_is_not_urgent_collects_only_from_batches_and_kills_nothing() {
     let fair = json!({"claims": {"web": {"needs": {"cpus": 3}, "role": "services", "count": 9}}});
-    for (task, held) in [("a", 3.0), ("fixed", 0.0)] {
-        let mut shared = Shared::new(&[(task, 4)]);
+    for (tasks, held) in [(&[("a", 2), ("b", 2)][..], 3.0), (&[("fixed", 4)], 0.0)] {
+        let mut shared = Shared::new(tasks);
         assert!(killed(&shared.claim(&fair, 5).1).is_empty());
         assert_eq!(shared.held_cpus(), held);
     }

@@ -78,8 +78,16 @@ fn wait_for_operator(
 fn settle(stage: &mut Stage<'_>, despite: Option<Lasting>) -> Result<(), (&'static str, String)> {
     let since = stage.observer.now();
     let expectation = Expectation { since, despite };
-    let open = stage.wait(SETTLES_WITHIN, |_, observer| {
-        observer.with_rules(|rules| rules.unmet(&expectation))
-    });
-    open.map_or(Ok(()), Err)
+    loop {
+        let successes = stage.observer.with_rules(|rules| rules.rivals_successes());
+        let open = stage.wait(SETTLES_WITHIN, |_, observer| {
+            observer.with_rules(|rules| rules.unmet(&expectation))
+        });
+        // A batch ends as late as its work takes, so it is only late once it has stopped finishing commands.
+        let is_working = stage.observer.with_rules(|rules| rules.rivals_successes()) > successes;
+        match open {
+            Some(("preemption", _)) if is_working => {}
+            _ => return open.map_or(Ok(()), Err),
+        }
+    }
 }

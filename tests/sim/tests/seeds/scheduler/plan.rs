@@ -37,7 +37,7 @@ const DEPLOYED: u64 = 12_000;
 /// Duration of a fault that only ends when the cluster is healed.
 const LASTING: Duration = Duration::from_secs(86_400);
 /// CPUs of each agent.
-const CPUS: u32 = 4;
+pub const CPUS: u32 = 4;
 
 /// Setup of a simulation.
 #[derive(Debug, Clone)]

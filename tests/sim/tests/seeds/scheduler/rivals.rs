@@ -10,14 +10,15 @@ use frameworks::commands::Commands;
 use frameworks::{Framework, Settings};
 use messages::v1::framework_info::{Capability, capability};
 use messages::v1::{FrameworkInfo, Offer, TaskInfo, TaskStatus};
-use model::Role;
 use model::claims::make_preemptible;
+use model::{Role, TaskId};
 use runtime::{Actor, Context, Declaration, Node, Placement};
 use scheduler_batch::definition;
 use serde_json::json;
 use tokio::time::sleep;
 
 use super::facts::Fact;
+use super::plan::Plan;
 use crate::events::Event;
 use crate::hosts::Scene;
 use crate::observer::{Mode, Observer};
@@ -71,6 +72,11 @@ pub fn host(number: usize) -> String {
 /// Returns the number of the rival that has launched a task.
 pub fn number_of(task: &str) -> Option<usize> {
     task.strip_prefix(PREFIX)?.split('-').next()?.parse().ok()
+}
+
+/// Returns the index of the team whose batch has launched a task.
+pub fn team_of(task: &TaskId, plan: &Plan) -> Option<usize> {
+    plan.rivals.get(number_of(task.as_str())?)?.team
 }
 
 pub fn is_rival(task: &str) -> bool {

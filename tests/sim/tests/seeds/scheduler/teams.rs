@@ -1,6 +1,8 @@
 //! The scheduler's seeds with teams that compete by batches. All rules apply.
 
-use master_core::allocator::messages::UpdateEarmarks;
+use std::time::Duration;
+
+use master_core::allocator::messages::UpdateWeights;
 
 use super::cluster;
 use super::plan::Plan;
@@ -19,7 +21,7 @@ fn seeds() {
         "scheduler::teams::one",
         (SEEDS, DIVISOR),
         &[&["BatchEnded", "RivalKilled"]],
-        &["shares"],
+        &["shares", "turns", "victims"],
     );
 }
 
@@ -28,27 +30,51 @@ fn one() {
     super::trace(Plan::with_teams);
 }
 
-/// Lets each batch that has nothing go before the other teams, as if shares were those of frameworks.
-fn knows_no_teams(seam: Seam<'_>, _: &mut Memory) -> Fate {
+/// Lets the allocator treat all teams alike.
+fn ignores_weights(seam: Seam<'_>, _: &mut Memory) -> Fate {
     if let Seam::Message(_, message) = seam
-        && let Some(UpdateEarmarks { earmarks, .. }) = message.downcast_mut()
+        && let Some(UpdateWeights { weights }) = message.downcast_mut()
     {
-        earmarks.retain_mut(|it| it.is_urgent || it.scope.take().is_some());
+        weights.clear();
     }
     Fate::Passes
 }
 
+/// Returns whether a rule finds a bug in one of the first plans with few faults.
+fn finds(rule: &str, plant: impl Fn(&mut Plan, u64) -> Option<Seams>) -> bool {
+    (0..400).any(|seed| {
+        let mut plan = Plan::with_teams(seed);
+        let seams = plant(&mut plan, seed).filter(|_| plan.cluster.faults.len() < 2);
+        seams.is_some_and(|seams| {
+            let outcome = cluster::run(&plan, seams, false);
+            (outcome.violations.iter()).any(|violation| violation.starts_with(rule))
+        })
+    })
+}
+
 #[test]
-fn planted_bugs_are_found() {
-    let mut small = (0..200).filter(|seed| {
-        let cluster = Plan::with_teams(*seed).cluster;
-        cluster.agents.len() == 2 && cluster.faults.len() < 2
-    });
-    let found = small.find(|seed| {
-        let seams = Seams::with(knows_no_teams, *seed);
-        let outcome = cluster::run(&Plan::with_teams(*seed), seams, false);
-        outcome.violations.iter().any(|it| it.starts_with("shares"))
-    });
-    println!("found by the seed {found:?}");
-    assert!(found.is_some());
+fn an_allocator_that_ignores_weights_is_found() {
+    for rule in ["shares", "turns"] {
+        let plant = |plan: &mut Plan, seed| {
+            let is_weighted = plan.weights.len() == 2 && plan.weights[0] != plan.weights[1];
+            (is_weighted && !plan.cluster.master.team_shares)
+                .then(|| Seams::with(ignores_weights, seed))
+        };
+        assert!(finds(rule, plant), "{rule}");
+    }
+}
+
+#[test]
+fn a_master_that_kills_early_or_too_much_is_found() {
+    let bugs: [fn(&mut Plan); 2] = [
+        |plan| plan.cluster.master.fair_share_timeout = Duration::ZERO,
+        // The master doesn't learn of this weight.
+        |plan| plan.weights[0] *= 9.0,
+    ];
+    for bug in bugs {
+        assert!(finds("victims", |plan, _| {
+            bug(plan);
+            plan.cluster.master.team_shares.then(Seams::default)
+        }));
+    }
 }

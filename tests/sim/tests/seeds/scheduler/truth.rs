@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use master_core::Snapshot;
 use messages::v1::TaskState;
+use model::Quantities;
 use model::ids::{AgentId, TaskId};
 use model::task_state::TaskStateExt as _;
 use scheduler_core::plan::StopReason;
@@ -45,7 +46,7 @@ pub struct Truth {
     /// The scheduler's latest decision to end each task, whose launch may still be on its way.
     pub stops: BTreeMap<TaskId, Decision>,
     /// The tasks whose success an agent has reported.
-    reported: BTreeSet<TaskId>,
+    pub reported: BTreeSet<TaskId>,
     /// Time of the operator's export.
     exported: Duration,
     /// Time of the operator's restore.
@@ -75,6 +76,11 @@ pub struct Truth {
     pub quota_until: Option<Duration>,
     /// The CPUs of each team's tasks.
     pub team_cpus: Vec<f64>,
+    /// The greatest share that each team has had since the last look, with its offers, in CPUs. As in the allocator,
+    /// the resource of which it has most counts.
+    pub team_peaks: Vec<f64>,
+    /// The numbers of the rivals that are connected to the master.
+    pub active_rivals: BTreeSet<usize>,
     /// The last time at which a rival had a task, or could have had an offer.
     rivals_until: Option<Duration>,
     /// The first moment of the latest series of disturbances, and the time by which the daemons have recovered.
@@ -260,6 +266,8 @@ impl Truth {
             has_clock_stepped: false,
             quota_until: None,
             team_cpus: vec![0.0; plan.weights.len()],
+            team_peaks: vec![0.0; plan.weights.len()],
+            active_rivals: BTreeSet::new(),
             rivals_until: None,
             disturbance: None,
             cases: RefCell::default(),
@@ -287,6 +295,11 @@ impl Truth {
     /// Returns whether the scheduler has been able to know all that has happened since a time.
     pub fn is_calm_since(&self, time: Duration) -> bool {
         self.disturbance.is_none_or(|it| it.1 <= time.min(self.now))
+    }
+
+    /// Returns whether a fault has been in force within the last `time`. The daemons may need longer to recover.
+    pub fn had_fault_within(&self, time: Duration) -> bool {
+        (self.disturbance).is_some_and(|(_, until)| until + time > self.now + RECOVERY)
     }
 
     /// Counts a case of a rule, given whether it lies beyond each of the promise's `limits`. Returns whether the promise
@@ -607,14 +620,36 @@ impl Truth {
         }
     }
 
+    /// Updates [`Self::team_peaks`].
+    pub fn see_shares(&mut self, snapshot: &Snapshot) {
+        for (role, peak) in rivals::TEAMS.iter().zip(&mut self.team_peaks) {
+            let all = snapshot.frameworks.registered().values();
+            let own =
+                all.filter(|framework| framework.roles().iter().any(|own| own.as_str() == *role));
+            let parts = own.flat_map(|framework| [framework.used(), framework.offered()]);
+            let held = parts.fold(Quantities::new(), |sum, part| {
+                sum + &part.scalar_quantities()
+            });
+            let agents = snapshot.agents.registered().values();
+            let total = agents.fold(Quantities::new(), |sum, agent| {
+                sum + &agent.total().scalar_quantities()
+            });
+            let share = held.largest_fraction_of(&total);
+            *peak = peak.max(share * total.get("cpus").to_f64());
+        }
+    }
+
     /// Notes what the rivals hold.
     pub fn see_rivals(&mut self, snapshot: &Snapshot) {
         self.team_cpus.fill(0.0);
+        self.active_rivals.clear();
         for framework in snapshot.frameworks.registered().values() {
             let Some(number) = rivals::number_of(&framework.info().name) else {
                 continue;
             };
             let cpus = framework.used().scalar("cpus").to_f64();
+            self.active_rivals
+                .extend(framework.is_active().then_some(number));
             if framework.is_active() || cpus > 0.0 {
                 self.rivals_until = Some(self.now);
             }
@@ -752,7 +787,6 @@ impl Truth {
                 self.stops.insert(stop.task.clone(), decision);
             }
             Fact::SuccessReported(task) => _ = self.reported.insert(task.clone()),
-            Fact::Synced(..) => {}
             Fact::Exported => self.exported = now,
             Fact::Copying(from, to) => {
                 let copy = VolumeCopy {
@@ -855,6 +889,8 @@ impl Truth {
             | Fact::Recalled(_)
             | Fact::RivalSent(..)
             | Fact::RivalKilled(_)
+            | Fact::Held(..)
+            | Fact::Synced(..)
             | Fact::BatchEnded(_)
             | Fact::Batch(..)
             | Fact::FailedCheck(_) => {}

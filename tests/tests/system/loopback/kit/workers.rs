@@ -67,7 +67,7 @@ fn the_example_claims_room_gives_way_to_a_service_and_is_shown() {
     // Its input stays open.
     let (mut framework, _input) =
         Process::start_with_input(&mut local.command("example-workers", &[]));
-    framework.wait_for_line("a worker waits: it is next on");
+    framework.wait_for_line("a worker waits: it takes its turn");
     batch.terminate();
     framework.wait_for_lines(3, &["a worker has joined"]);
 

@@ -286,8 +286,8 @@ fn the_output_of_a_batch_is_never_rotated() {
         mesos run --env=DIR=$PWD --array=1-2 --share-executors --output=out "$command" & attached=$!
         mesos run --env=DIR=$PWD --array=3 --detach --name=long "$command"
         until [ $(ls | grep -c printed) = 3 ]; do sleep 0.1; done
-        printf '%s\n' 'job: later' "command: seq 10000; until [ -e stdout.1 ]; do sleep 0.1; done; touch $PWD/gate" | mesos deploy - --no-wait
-        wait $attached; mesos logs long --follow --output=out
+        printf '%s\n' 'job: later' "command: seq 10000; until [ -e stdout.1 ]; do sleep 0.1; done; touch $PWD/gate" | mesos deploy -
+        mesos trigger later; wait $attached; mesos logs long --follow --output=out
         echo $(cat out/*.stdout | wc -l) lines"#;
     check(&site, script, 0, &["30000 lines"]);
 }

@@ -63,6 +63,7 @@ fn a_greedy_team_leaves_the_other_its_share() {
     server.run(
         "apt install ./mesos_*.deb; cd /etc/mesos-agent
          echo /images > docker_registry; echo 'cpus:8;mem:8192;disk:200' > resources
+         echo 10secs > /etc/mesos-master/fair_share_timeout
          mesos init --servers 10.0.0.1",
     );
     await_agent(server, 1);

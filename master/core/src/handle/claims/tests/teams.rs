@@ -1,7 +1,6 @@
 //! Claims for fair shares, between teams that have several frameworks.
 
 use super::*;
-use crate::allocator::Branch;
 
 impl Shared {
     fn framework_in(&mut self, role: &str) -> FrameworkId {
@@ -20,14 +19,46 @@ impl Shared {
         }
     }
 
-    /// Starts a batch that only waits. Returns the scope of each of its holds.
-    fn wait_in(&mut self, role: &str, cpus: u32) -> Vec<Option<Branch>> {
+    /// Starts a batch that only waits. Returns for each of its holds whether it keeps room on an agent.
+    fn wait_in(&mut self, role: &str, cpus: u32) -> Vec<bool> {
         self.services = self.framework_in(role);
-        let claim = json!({"needs": {"cpus": cpus}, "role": role, "count": 9});
-        self.claim(&json!({"claims": {"work": claim}}), 2);
+        self.claim(&work(role, cpus), 2);
         let all = self.world.master.holds.iter().map(|(_, it)| &it.earmark);
         let own = all.filter(|it| it.framework_id == self.services);
-        own.map(|it| it.scope.clone()).collect()
+        own.map(|earmark| !earmark.is_quota_only).collect()
+    }
+
+    /// Returns a cluster on which teams preempt after 20 seconds.
+    fn with_shares() -> Self {
+        let mut shared = Self::new(&[]);
+        shared.world.master.config.team_shares = true;
+        shared.world.master.config.fair_share_timeout = Duration::from_secs(20);
+        shared
+    }
+
+    /// Lets a team claim commands of one CPU for some seconds. Returns the victims.
+    fn kills_for(&mut self, role: &str, seconds: u32) -> Vec<String> {
+        let (_, effects) = self.claim(&work(role, 1), seconds);
+        killed(&effects).into_iter().map(str::to_owned).collect()
+    }
+
+    /// Ends a victim, and gives the claimant its room.
+    fn take_over(&mut self, victim: &str) {
+        self.end(victim);
+        std::mem::swap(&mut self.batch, &mut self.services);
+        self.launch(&format!("for-{victim}"), 1, |_| {});
+        std::mem::swap(&mut self.batch, &mut self.services);
+    }
+
+    fn start(&mut self, framework: &FrameworkId, task: &str) {
+        (self.world).update(
+            1,
+            &self.agent,
+            framework,
+            &task.into(),
+            TaskState::TaskRunning,
+            1,
+        );
     }
 }
 
@@ -35,38 +66,52 @@ fn role(name: &str) -> Role {
     Role::parse(name).unwrap()
 }
 
+fn work(role: &str, cpus: u32) -> Value {
+    json!({"claims": {"work": {"needs": {"cpus": cpus}, "role": role, "count": 9}}})
+}
+
+fn limit_to(seconds: i64) -> impl FnOnce(&mut v1::TaskInfo) {
+    let nanoseconds = seconds * 1_000_000_000;
+    move |task| task.max_completion_time = Some(v1::DurationInfo { nanoseconds })
+}
+
+#[test]
+fn a_command_that_any_end_makes_room_for_holds_nothing_and_is_told_its_turn() {
+    let mut shared = Shared::new(&[]);
+    shared.world.master.weights.insert(role("lab"), 3.0);
+    shared.run_batch("shop", 4);
+    assert!(shared.wait_in("lab", 1).is_empty());
+    let (report, _) = shared.claim(&work("lab", 1), 1);
+    assert_eq!(
+        (report.claims["work"].state, report.turn),
+        (ClaimState::Waiting, None)
+    );
+    shared.services = shared.framework_in("blog");
+    assert_eq!(shared.claim(&work("blog", 1), 1).0.turn, Some(0.25));
+}
+
 #[test]
 fn further_frameworks_of_a_team_collect_nothing_more() {
     let mut shared = Shared::new(&[]);
     shared.run_batch("shop", 4);
-    assert_eq!(shared.wait_in("lab", 1), [None, None]);
-    assert_eq!(shared.wait_in("lab", 1), []);
-}
-
-#[test]
-fn a_team_with_its_share_collects_only_from_itself_once_another_waits() {
-    let mut shared = Shared::new(&[]);
-    shared.run_batch("lab", 2);
-    shared.run_batch("shop", 2);
-    assert_eq!(shared.wait_in("shop", 1), [None]);
-    assert_eq!(shared.wait_in("lab", 1), [Some(Branch::Own(role("lab")))]);
-}
-
-#[test]
-fn room_that_is_collected_within_a_team_gives_it_no_right_to_that_of_another() {
-    let mut shared = Shared::new(&[]);
-    shared.run_batch("lab", 1);
-    shared.run_batch("shop", 1);
-    shared.wait_in("shop", 9);
-    assert_eq!(shared.wait_in("lab", 3), [Some(Branch::Own(role("lab")))]);
+    assert_eq!(shared.wait_in("lab", 2), [true]);
+    assert!(shared.wait_in("lab", 2).is_empty());
 }
 
 #[test]
 fn weights_of_teams_count() {
     let mut shared = Shared::new(&[]);
     shared.world.master.weights.insert(role("lab"), 3.0);
+    shared.world.master.config.team_shares = true;
+    shared.world.master.config.fair_share_timeout = Duration::ZERO;
     shared.run_batch("shop", 4);
-    assert_eq!(shared.wait_in("lab", 1).len(), 3);
+    shared.services = shared.framework_in("lab");
+    let mut kills = 0;
+    while let [victim] = &shared.kills_for("lab", 3)[..] {
+        shared.take_over(victim);
+        kills += 1;
+    }
+    assert_eq!(kills, 3);
 }
 
 #[test]
@@ -75,51 +120,156 @@ fn a_claim_that_waits_for_its_quota_keeps_no_room_from_other_teams() {
     shared.set_quota("lab", "", 4);
     shared.run_batch("lab", 1);
     shared.world.agent(2, "cpus:4;mem:1024");
-    assert_eq!(shared.wait_in("lab", 4), [Some(Branch::Role(role("lab")))]);
-}
-
-/// Lets the team `lab` claim commands of one CPU for some seconds. Returns the number of kills.
-fn kills_for_lab(shared: &mut Shared, seconds: u32) -> usize {
-    let claim = json!({"needs": {"cpus": 1}, "role": "lab", "count": 9});
-    let (_, effects) = shared.claim(&json!({"claims": {"work": claim}}), seconds);
-    killed(&effects).len()
+    assert_eq!(shared.wait_in("lab", 4), [false]);
 }
 
 #[test]
-fn a_starved_team_preempts_for_its_share_and_no_more() {
-    for (has_shares, expected) in [(true, 2), (false, 0)] {
-        let mut shared = Shared::new(&[]);
-        shared.world.master.config.team_shares = has_shares;
-        shared.run_batch("shop", 4);
+fn a_starved_team_preempts_late_one_round_at_a_time_and_only_for_its_share() {
+    let mut shared = Shared::with_shares();
+    shared.run_batch("shop", 4);
+    shared.services = shared.framework_in("lab");
+    assert!(shared.kills_for("lab", 19).is_empty());
+    for _ in 0..2 {
+        let victims = shared.kills_for("lab", 30);
+        assert_eq!(victims.len(), 1);
+        shared.take_over(&victims[0]);
+    }
+    assert!(shared.kills_for("lab", 60).is_empty());
+}
+
+#[test]
+fn without_the_flag_no_team_preempts() {
+    let mut shared = Shared::with_shares();
+    shared.world.master.config.team_shares = false;
+    shared.run_batch("shop", 4);
+    shared.services = shared.framework_in("lab");
+    assert!(shared.kills_for("lab", 60).is_empty());
+}
+
+#[test]
+fn a_wait_says_for_whom_and_until_when() {
+    for (limit, outlook) in [
+        (
+            None,
+            "the master preempts for the team's share within 5 min",
+        ),
+        (Some(400), "they reach their time limits within 7 min"),
+    ] {
+        let mut shared = Shared::with_shares();
+        shared.world.master.config.fair_share_timeout = Duration::from_secs(300);
+        shared.run_batch("shop", 0);
+        for name in ["a", "b", "c", "d"] {
+            shared.launch(name, 1, |task| {
+                limit
+                    .into_iter()
+                    .for_each(|seconds| limit_to(seconds)(task))
+            });
+        }
         shared.services = shared.framework_in("lab");
-        assert_eq!(kills_for_lab(&mut shared, 19), 0);
-        assert_eq!(kills_for_lab(&mut shared, 40), expected);
+        let (report, _) = shared.claim(&work("lab", 1), 3);
+        let expected = format!("it takes its turn when running tasks of 'test' end ({outlook})");
+        assert_eq!(report.claims["work"].message, expected);
     }
 }
 
 #[test]
+fn a_command_that_soon_reaches_its_time_limit_is_left_alone() {
+    let mut shared = Shared::with_shares();
+    shared.run_batch("shop", 0);
+    for (name, seconds) in [("a", 15), ("b", 15), ("long", 600), ("c", 15)] {
+        shared.launch(name, 1, limit_to(seconds));
+    }
+    shared.services = shared.framework_in("lab");
+    assert_eq!(shared.kills_for("lab", 30), ["long"]);
+}
+
+#[test]
+fn a_workflow_waits_once_unless_it_pauses_for_long() {
+    for (pause, kills) in [(50, 1), (70, 0)] {
+        let mut shared = Shared::with_shares();
+        // The step's updates have this time.
+        shared.world.now = Duration::from_secs(1000);
+        shared.run_batch("shop", 4);
+        shared.services = shared.framework_in("lab");
+        let victim = shared.kills_for("lab", 22).remove(0);
+        shared.take_over(&victim);
+        let (step, lab) = (format!("for-{victim}"), shared.services.clone());
+        shared.start(&lab, &step);
+        shared.claim(&json!({}), 600);
+        (shared.world).update(
+            1,
+            &shared.agent,
+            &lab,
+            &step.as_str().into(),
+            TaskState::TaskFinished,
+            2,
+        );
+        shared.launch("again", 1, |_| {});
+        shared.world.now += Duration::from_secs(pause);
+        assert_eq!(shared.kills_for("lab", 4).len(), kills);
+    }
+}
+
+#[test]
+fn two_teams_together_leave_a_third_its_share() {
+    let mut shared = Shared::with_shares();
+    shared.run_batch("shop", 4);
+    let teams = ["lab", "blog"].map(|team| (team, shared.framework_in(team)));
+    let mut victims = Vec::new();
+    for (team, framework) in teams.iter().cycle().take(120) {
+        shared.services = framework.clone();
+        victims.extend(shared.kills_for(team, 1));
+    }
+    assert_eq!(victims.len(), 1, "no team preempts while a victim is dying");
+    shared.services = teams[0].1.clone();
+    shared.take_over(&victims[0]);
+    for (team, framework) in teams.iter().cycle().take(120) {
+        shared.services = framework.clone();
+        for victim in shared.kills_for(team, 1) {
+            shared.take_over(&victim);
+            victims.push(victim);
+        }
+    }
+    assert_eq!(victims.len(), 2);
+}
+
+#[test]
+fn the_poorer_of_two_starved_teams_preempts_first() {
+    let mut shared = Shared::with_shares();
+    shared.run_batch("shop", 4);
+    let [lab, blog] = ["lab", "blog"].map(|team| shared.framework_in(team));
+    shared.world.master.config.fair_share_timeout = Duration::ZERO;
+    shared.services = lab.clone();
+    let victims = shared.kills_for("lab", 3);
+    shared.services = blog.clone();
+    assert!(shared.kills_for("blog", 3).is_empty());
+    shared.services = lab;
+    shared.take_over(&victims[0]);
+    assert!(shared.kills_for("lab", 1).is_empty());
+    shared.services = blog;
+    assert_eq!(shared.kills_for("blog", 1).len(), 1);
+}
+
+#[test]
 fn the_holds_of_a_teams_batches_dont_keep_each_other_from_preempting() {
-    let mut shared = Shared::new(&[]);
-    shared.world.master.config.team_shares = true;
-    shared.world.master.weights.insert(role("shop"), 2.0);
+    let mut shared = Shared::with_shares();
     shared.run_batch("shop", 4);
     let batches = [shared.framework_in("lab"), shared.framework_in("lab")];
     let mut kills = 0;
     for batch in batches.iter().cycle().take(60) {
         shared.services = batch.clone();
-        kills += kills_for_lab(&mut shared, 1);
+        kills += killed(&shared.claim(&work("lab", 2), 1).1).len();
     }
-    assert_eq!(kills, 1);
+    assert_eq!(kills, 2);
 }
 
 #[test]
 fn no_team_preempts_one_that_would_then_have_less() {
-    let mut shared = Shared::new(&[]);
-    shared.world.master.config.team_shares = true;
+    let mut shared = Shared::with_shares();
     shared.run_batch("shop", 0);
     shared.launch("large", 4, |_| {});
     shared.services = shared.framework_in("lab");
-    assert_eq!(kills_for_lab(&mut shared, 60), 0);
+    assert!(shared.kills_for("lab", 60).is_empty());
 }
 
 #[test]

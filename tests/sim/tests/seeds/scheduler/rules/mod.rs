@@ -25,7 +25,9 @@ mod resume;
 mod room;
 mod shares;
 mod spread;
+mod turns;
 mod versions;
+mod victims;
 mod waits;
 mod written;
 
@@ -35,6 +37,7 @@ use std::time::Duration;
 
 use extensions::launches::Recalled;
 use master::registrar::messages::Apply;
+use master_core::allocator::messages::UpdateEarmarks;
 use master_core::registry::Operation;
 use messages::internal::{
     ApplyOperationMessage, KillTaskMessage, RunTaskGroupMessage, RunTaskMessage,
@@ -147,6 +150,8 @@ impl Rules {
                 Box::new(room::Room::default()),
                 Box::new(preemption::Preemption::default()),
                 Box::new(shares::Shares::default()),
+                Box::new(turns::Turns::default()),
+                Box::new(victims::Victims::default()),
                 Box::new(limits::Limits::default()),
                 Box::new(batches::Batches::default()),
             ],
@@ -166,6 +171,10 @@ impl Rules {
     pub fn look(&mut self, at: Duration, sight: &Sight<'_>) -> Broken {
         self.truth.now = self.truth.now.max(at);
         sight.snapshot.into_iter().for_each(|it| self.truth.see(it));
+        sight
+            .snapshot
+            .into_iter()
+            .for_each(|snapshot| self.truth.see_shares(snapshot));
         if at < self.next_look {
             return Broken::new();
         }
@@ -176,8 +185,11 @@ impl Rules {
             self.truth.see_rivals(it);
         });
         let all = self.all.iter_mut();
-        all.filter_map(|it| Some((it.name(), it.look(&self.truth)?)))
-            .collect()
+        let broken = all
+            .filter_map(|it| Some((it.name(), it.look(&self.truth)?)))
+            .collect();
+        self.truth.team_peaks.fill(0.0);
+        broken
     }
 
     /// Returns a rule whose promise is still open, and the reason.
@@ -194,6 +206,12 @@ impl Rules {
         let unmet =
             all.find_map(|it| Some((it.name(), it.unmet(expectation, report, &self.truth)?)));
         unmet.inspect(|_| drop(self.truth.cases.replace(cases)))
+    }
+
+    /// Returns the number of the rivals' tasks that have succeeded.
+    pub fn rivals_successes(&self) -> usize {
+        let tasks = self.truth.reported.iter();
+        tasks.filter(|task| is_rival(task.as_str())).count()
     }
 
     /// Returns the IDs of a service's volumes.
@@ -253,6 +271,9 @@ impl Rules {
                 .iter()
                 .find_map(|launch| self.truth.tasks.get(&launch.task));
             facts.extend(task.map(|task| Fact::Recalled(task.launch.agent)));
+        } else if let Some(UpdateEarmarks { agent_id, earmarks }) = message.downcast_ref() {
+            let is_urgent = earmarks.iter().any(|earmark| earmark.is_urgent);
+            facts.push(Fact::Held(agent_id.clone(), is_urgent));
         } else if let Some(Apply { operation, .. }) = message.downcast_ref() {
             facts.extend(match operation {
                 Operation::MarkUnreachable { agent, .. } | Operation::RemoveAgent { agent } => {

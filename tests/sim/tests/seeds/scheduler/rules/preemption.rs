@@ -11,7 +11,7 @@ use super::{Expectation, Report, Rule};
 use crate::cases::Limit;
 use crate::events::Event;
 use crate::scheduler::facts::Fact;
-use crate::scheduler::rivals::{Manner, is_rival, number_of};
+use crate::scheduler::rivals::{Manner, is_rival, team_of};
 use crate::scheduler::truth::{LAG, Truth};
 
 /// Time from a preemption until the launch for which it has made room.
@@ -64,7 +64,7 @@ impl Rule for Preemption {
                     .insert(task.clone(), (agent.clone(), *is_preemptible));
                 self.preempted.remove(&command_of(task));
                 if truth.plan.cluster.master.team_shares {
-                    let team = |it: &TaskId| truth.plan.rivals.get(number_of(it.as_str())?)?.team;
+                    let team = |task: &TaskId| team_of(task, &truth.plan);
                     self.unused.retain(|victim, _| team(victim) == team(task));
                 }
             }

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use model::TaskId;
+
 use super::Rule;
 use super::preemption::command_of;
 use crate::cases::Limit;
@@ -22,8 +24,7 @@ const TOLERANCE_CPUS: f64 = 0.75;
 
 #[derive(Default)]
 pub struct Shares {
-    /// The commands of rivals that have been launched.
-    launched: BTreeSet<String>,
+    demand: Demand,
     window: Option<Window>,
 }
 
@@ -33,14 +34,23 @@ struct Window {
     samples: Vec<Vec<f64>>,
 }
 
-impl Shares {
-    /// Returns whether a team has a command that was never launched.
-    fn wants_more(&self, team: usize, truth: &Truth) -> bool {
-        let mut rivals = truth.plan.rivals.iter().enumerate();
-        rivals.any(|(number, rival)| {
-            let own = (self.launched.iter()).filter(|it| number_of(it) == Some(number));
-            rival.team == Some(team)
-                && matches!(rival.manner, Manner::Batch { count, .. } if own.count() < count)
+/// The commands of rivals that have been launched.
+#[derive(Default)]
+pub(super) struct Demand(BTreeSet<String>);
+
+impl Demand {
+    pub(super) fn note(&mut self, task: &TaskId) {
+        self.0.insert(command_of(task));
+    }
+
+    /// Iterates over the numbers of a team's batches that have a command which was never launched.
+    pub(super) fn batches(&self, team: usize, truth: &Truth) -> impl Iterator<Item = usize> {
+        let rivals = truth.plan.rivals.iter().enumerate();
+        rivals.filter_map(move |(number, rival)| {
+            let own = (self.0.iter()).filter(|command| number_of(command) == Some(number));
+            let wants_more = rival.team == Some(team)
+                && matches!(rival.manner, Manner::Batch { count, .. } if own.count() < count);
+            wants_more.then_some(number)
         })
     }
 }
@@ -73,7 +83,7 @@ impl Rule for Shares {
 
     fn event(&mut self, event: &Event, _: &Truth) -> Option<String> {
         if let Event::Fact(Fact::RivalSent(task, ..)) = event {
-            self.launched.insert(command_of(task));
+            self.demand.note(task);
         }
         None
     }
@@ -81,7 +91,9 @@ impl Rule for Shares {
     fn look(&mut self, truth: &Truth) -> Option<String> {
         truth.plan.weights.first()?;
         let mut teams = 0..truth.plan.weights.len();
-        if truth.now < BEGINS || !teams.all(|it| self.wants_more(it, truth)) {
+        if truth.now < BEGINS
+            || !teams.all(|team| self.demand.batches(team, truth).next().is_some())
+        {
             return None;
         }
         let window = self.window.get_or_insert_with(|| Window {
