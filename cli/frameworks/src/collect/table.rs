@@ -66,7 +66,9 @@ impl Table<'_> {
         let exit_code = command.exit_code.map(|it| it.to_string());
         let files = self.folder.main_copy(&command.name).map(|name| cell(&name));
         let [exit_code, files] = [&exit_code, &files].map(|it| it.as_deref().unwrap_or(NONE));
-        let (number, name, state) = (command.number, cell(&command.name), command.state.word());
+        let number = command.number;
+        let name = cell(&command.name);
+        let state = command.state.word();
         writeln!(
             self.file,
             "{number}\t{name}\t{input}\t{state}\t{exit_code}\t{files}"

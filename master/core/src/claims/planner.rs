@@ -233,7 +233,7 @@ impl<'a> Planner<'a> {
         let choices = candidates
             .iter()
             .filter_map(|it| self.examine(request, it, 0, &allowed));
-        let mut queue: Choices<'a> = choices.map(|it| (it.rank, it)).collect();
+        let mut queue: Choices<'a> = choices.map(|choice| (choice.rank, choice)).collect();
         if request.patience.is_some() && !candidates.is_empty() {
             self.judge_share(request, &queue);
         }

@@ -163,7 +163,7 @@ impl Round<'_> {
                 !room.is_turn_over()
                     && offers
                         .get(index)
-                        .is_some_and(|it| is_open(it) && !is_too_old(it))
+                        .is_some_and(|offer| is_open(offer) && !is_too_old(offer))
             });
             placed = room.and_then(|it| Some((run.clone(), index, it.take(needs.resources())?)));
             placed.is_some()

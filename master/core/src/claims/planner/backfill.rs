@@ -25,7 +25,7 @@ impl Planner<'_> {
         let length = Duration::from_secs(seconds.into()) + BACKFILL_MARGIN;
         let (mut ahead, mut borrows) = (Quantities::new(), false);
         let holds = self.master.holds.on(agent.id()).iter();
-        for hold in holds.filter(|it| it.earmark.binds(self.framework.id())) {
+        for hold in holds.filter(|hold| hold.earmark.binds(self.framework.id())) {
             match hold.timing() {
                 _ if hold.rank().0 <= Precedence::Backfill => ahead += &hold.earmark.amounts,
                 Timing::StartsBy(time) if time.since(self.survey.now) >= length => borrows = true,

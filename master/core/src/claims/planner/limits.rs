@@ -101,8 +101,8 @@ impl<'a> Planner<'a> {
             return Quantities::new();
         }
         let all = self.master.holds.iter().map(|(_, it)| &it.earmark);
-        let others =
-            all.filter(|it| it.framework_id != *self.framework.id() && it.role.is_within(role));
+        let own = self.framework.id();
+        let others = all.filter(|held| held.framework_id != *own && held.role.is_within(role));
         others.fold(Quantities::new(), |sum, it| sum + &it.amounts)
     }
 

@@ -249,7 +249,7 @@ impl<'a> Planner<'a> {
         let own = (former.filter(|it| it.timing() != Timing::Backfill)).map_or(new, Hold::rank);
         let holds = self.master.holds.on(agent.id()).iter();
         let ahead = holds
-            .filter(|it| it.earmark.binds(id) && it.rank() <= own)
+            .filter(|hold| hold.earmark.binds(id) && hold.rank() <= own)
             .filter(|it| it.timing() != Timing::Backfill);
         ahead.fold(Quantities::new(), |sum, it| sum + &it.earmark.amounts)
     }

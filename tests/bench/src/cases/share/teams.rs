@@ -42,7 +42,7 @@ fn run_for(site: &BusyCluster, team: &str, commands: usize, command: &str) -> Re
 fn compete(side: Side<'_>) -> Result<Figures> {
     let (site, _cluster) = BusyCluster::start(side, SHARED)?;
     let starts = || {
-        let count = |team| fs::metadata(site.folder.join(team)).map_or(0, |it| it.len());
+        let count = |team| fs::metadata(site.folder.join(team)).map_or(0, |file| file.len());
         TEAMS.map(|(team, _)| count(team) as f64)
     };
     thread::scope(|scope| {
@@ -56,13 +56,15 @@ fn compete(side: Side<'_>) -> Result<Figures> {
                     TEAM_COMMANDS / count,
                     &format!("echo >> {team}; sleep $((5 + {{}} % 4))"),
                 )
-                .map_err(|it| it.to_string())
+                .map_err(|error| error.to_string())
             };
             batches.extend((0..count).map(|_| scope.spawn(run)));
             sleep(PAUSE);
         }
         sleep(PAUSE);
-        let (began, before, mut samples) = (Instant::now(), starts(), Vec::new());
+        let began = Instant::now();
+        let before = starts();
+        let mut samples = Vec::new();
         while began.elapsed() < TEAM_TIME {
             samples.extend(metric(
                 site.master.into(),

@@ -111,10 +111,12 @@ fn snakemake_and_dask_run_in_a_members_own_folder() {
         "mkdir bin; cp /bin/sleep bin/nap; export PATH=$PWD/bin:$PATH; set -m
         {PYTHON} -m snakemake --profile profile --seconds-between-status-checks 600 > printed 2>&1 &
         until pgrep -x nap && grep 'external jobid' printed; do sleep 0.2; done
-        kill -INT %1; wait %1"
+        kill -INT %1
+        while pgrep -x nap; do sleep 0.2; done
+        # Snakemake itself would end only at its next status check.
+        kill -KILL %1"
     );
-    as_ann(server, &script, false);
-    server.wait_until("! pgrep -x nap");
+    as_ann(server, &script, true);
 
     write("sum.py", &(manual_block("python") + DASK_PROGRAM));
     let printed = as_ann(server, &format!("{PYTHON} sum.py"), true);

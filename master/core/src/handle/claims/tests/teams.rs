@@ -193,7 +193,8 @@ fn a_workflow_waits_once_unless_it_pauses_for_long() {
         shared.services = shared.framework_in("lab");
         let victim = shared.kills_for("lab", 22).remove(0);
         shared.take_over(&victim);
-        let (step, lab) = (format!("for-{victim}"), shared.services.clone());
+        let step = format!("for-{victim}");
+        let lab = shared.services.clone();
         shared.start(&lab, &step);
         shared.claim(&json!({}), 600);
         (shared.world).update(

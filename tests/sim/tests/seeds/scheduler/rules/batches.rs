@@ -189,7 +189,7 @@ impl Rule for Batches {
                 state,
                 ..
             } if state.is_terminal() => {
-                self.stop(|it| it.container == *container);
+                self.stop(|run| run.container == *container);
                 if let Some(task) = self.tasks.get_mut(task) {
                     task.result = ResultFiles::Cached(truth.now);
                 }

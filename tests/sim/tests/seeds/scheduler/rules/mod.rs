@@ -186,7 +186,7 @@ impl Rules {
         });
         let all = self.all.iter_mut();
         let broken = all
-            .filter_map(|it| Some((it.name(), it.look(&self.truth)?)))
+            .filter_map(|rule| Some((rule.name(), rule.look(&self.truth)?)))
             .collect();
         self.truth.team_peaks.fill(0.0);
         broken

@@ -30,7 +30,8 @@ pub struct Victims {
 
 impl Victims {
     fn judge(&mut self, task: &TaskId, truth: &Truth) -> Option<String> {
-        let (plan, agent) = (&truth.plan, self.agents.remove(task)?);
+        let plan = &truth.plan;
+        let agent = self.agents.remove(task)?;
         let team = team_of(task, plan)?;
         let change = self.changes.entry(team).or_default();
         *change -= 1.0;
