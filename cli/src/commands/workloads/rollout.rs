@@ -20,8 +20,11 @@ use crate::scheduler::Scheduler;
 /// Maximum time for finding the name that a hint needs.
 const HINT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Time for which a health check must fail in the same way before that is shown. Most programs fail their first one.
-const CHECK_NOTE_DELAY: Duration = Duration::from_secs(2);
+/// Interval at which health checks are looked at. A failure is shown at its second look, since most programs fail at first.
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Maximum number of a deployment's services whose checks are looked at. Those of its current step come first.
+const MAX_CHECKED: usize = 10;
 
 /// The arguments of the commands that start a deployment.
 #[derive(Debug, Args)]
@@ -53,28 +56,42 @@ impl ImageWarnings {
     }
 }
 
-/// The latest failure of each service's health checks, with the time at which it is shown unless it has been.
-#[derive(Default)]
-struct FailingChecks(HashMap<String, (String, Option<Instant>)>);
+struct FailingChecks {
+    next_look: Instant,
+    /// The latest failure of each service's checks, and the number of looks that have seen it.
+    latest: HashMap<String, (String, u64)>,
+}
 
 impl FailingChecks {
-    /// Prints what a failing check gets, once for each service and answer.
-    fn print(&mut self, status: &Status) {
-        let mut instances = status.instances.iter();
-        let Some(problem) = instances.find_map(|instance| instance.problem.as_ref()) else {
+    fn new() -> Self {
+        Self {
+            next_look: Instant::now() + CHECK_INTERVAL,
+            latest: HashMap::new(),
+        }
+    }
+
+    /// Prints what a failing check gets, once for each service and answer. A deployment's own status has no instances.
+    async fn print(&mut self, scheduler: &Scheduler<'_>, services: &[Status]) {
+        if Instant::now() < self.next_look {
             return;
-        };
-        let (latest, due) = self.0.entry(status.name.clone()).or_default();
-        if latest != problem {
-            latest.clone_from(problem);
-            *due = Some(Instant::now() + CHECK_NOTE_DELAY);
         }
-        if due.take_if(|due| *due <= Instant::now()).is_some() {
-            note(&format!(
-                "  {} fails its health check so far: {problem}",
-                status.name
-            ));
+        for Status { name, .. } in services.iter().take(MAX_CHECKED) {
+            // The service may have been removed since.
+            let status = scheduler.get::<Status>(&format!("workloads/{name}")).await;
+            let mut instances = status.into_iter().flat_map(|status| status.instances);
+            let Some(problem) = instances.find_map(|instance| instance.problem) else {
+                continue;
+            };
+            let (latest, looks) = self.latest.entry(name.clone()).or_default();
+            *looks = if *latest == problem { *looks + 1 } else { 1 };
+            if *looks == 2 {
+                note(&format!(
+                    "  {name} fails its health check so far: {problem}"
+                ));
+            }
+            *latest = problem;
         }
+        self.next_look = Instant::now() + CHECK_INTERVAL;
     }
 }
 
@@ -206,7 +223,7 @@ async fn wait(
     warnings: &ImageWarnings,
 ) -> Result<Option<Outcome>, Box<dyn Error>> {
     let (mut summaries, mut explained) = (HashMap::new(), None);
-    let mut checks = FailingChecks::default();
+    let mut checks = FailingChecks::new();
     loop {
         let deployment: DeploymentStatus = scheduler.get(&format!("deployments/{id}")).await?;
         if let Some(failure) = deployment.failure {
@@ -220,9 +237,9 @@ async fn wait(
         if deployment.outcome.is_some() || !deployment.canaries.is_empty() {
             return Ok(deployment.outcome);
         }
+        checks.print(scheduler, &deployment.services).await;
         for service in deployment.services {
             warnings.print(&service);
-            checks.print(&service);
             let (name, state) = (service.name.clone(), service.steady_summary().to_owned());
             if let Some(reason) = service.never_fits {
                 let advice = "It waits until that changes, or until you deploy a fix or remove it.";

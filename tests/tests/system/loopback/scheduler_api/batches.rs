@@ -324,3 +324,12 @@ fn a_missing_result_is_lost_and_any_command_can_be_repeated() {
     ];
     check(&site, script, 0, &texts);
 }
+
+#[test]
+fn a_deployment_tells_what_its_failing_check_gets() {
+    let site = ServiceCluster::start(28600);
+    let script = r#"printf '%s\n' 'service: web' 'command: exec python3 -m http.server $PORT0' 'health: /missing' 'ports: [{}]' > web.yaml
+        "$0" deploy web.yaml > printed 2>&1 &
+        until grep 'so far.*404' printed; do sleep 0.1; done; kill $!"#;
+    check(&site, script, 0, &["web fails its health check so far"]);
+}
