@@ -17,9 +17,12 @@ impl Node {
             .then_with(|| self.cmp_turns(other))
     }
 
+    /// Among teams with equal shares, the heavier one is further below its part of the next task. Equal teams alternate,
+    /// so that none always lacks the odd task.
     fn cmp_turns(&self, other: &Self) -> Ordering {
-        self.count
-            .cmp(&other.count)
+        let weight = |node: &Self| if node.is_team { node.weight } else { 0.0 };
+        (weight(other).total_cmp(&weight(self)))
+            .then(self.count.cmp(&other.count))
             .then_with(|| self.name.cmp(&other.name))
     }
 

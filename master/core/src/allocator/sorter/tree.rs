@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::Quantities;
+use model::{Quantities, teams};
 use slab::Slab;
 
 use super::super::slots::Slot;
@@ -35,8 +35,9 @@ pub(super) struct Node {
     /// Number of active leaves in this subtree. Walks skip nodes without active leaves.
     pub(super) active: u32,
     pub(super) weight: f64,
-    /// Number of allocations to this subtree.
+    /// Number of allocations to this subtree. For a team, that of the whole tree at the team's latest one.
     pub(super) count: u64,
+    pub(super) is_team: bool,
     pub(super) amounts: Quantities,
     /// The weighted dominant share when the parent's children were last sorted.
     pub(super) share: f64,
@@ -55,6 +56,7 @@ impl Node {
             active: 0,
             weight,
             count: 0,
+            is_team: false,
             amounts: Quantities::default(),
             share: 0.0,
             order: Vec::new(),
@@ -72,6 +74,7 @@ pub(in super::super) struct Tree {
     weights: BTreeMap<String, f64>,
     /// Incremented when a client becomes active or inactive, or a weight changes.
     version: u64,
+    allocations: u64,
 }
 
 impl Default for Tree {
@@ -83,6 +86,7 @@ impl Default for Tree {
             root,
             weights: BTreeMap::new(),
             version: 1,
+            allocations: 0,
         }
     }
 }
@@ -127,9 +131,10 @@ impl Tree {
         }
         let weight = self.weights.get(path).copied().unwrap_or(WEIGHT_DEFAULT);
         let name: Arc<str> = name.into();
-        let child = self
-            .nodes
-            .insert(Node::new(Arc::clone(&name), Some(parent), weight));
+        let child = self.nodes.insert(Node {
+            is_team: teams::of_role(path).is_some(),
+            ..Node::new(Arc::clone(&name), Some(parent), weight)
+        });
         if let Some(parent) = self.nodes.get_mut(parent) {
             parent.children.insert(name, child);
         }
@@ -247,9 +252,11 @@ impl Tree {
         amounts: &Quantities,
         fairness: &Fairness,
     ) {
+        self.allocations += 1;
+        let latest = self.allocations;
         self.charge(leaf, fairness, |node| {
             node.amounts += amounts;
-            node.count += 1;
+            node.count = if node.is_team { latest } else { node.count + 1 };
         });
     }
 

@@ -176,7 +176,7 @@ impl<'a> Planner<'a> {
             timing = Timing::Backfill;
             Prospect::Ready
         } else if unused.contains(&wanted) {
-            // Free room is a matter of fair shares, unless the claim has collected it or an offer or a limit blocks it.
+            // Free room is the allocator's, unless the claim has collected it, would kill instead, or is blocked by an offer or a limit.
             let is_blocked = || {
                 let idle = self
                     .idle_offers(agent)
@@ -185,7 +185,8 @@ impl<'a> Planner<'a> {
                     .fold(room.unused.clone(), |rest, offered| rest - &offered)
                     .contains(&wanted)
             };
-            (claim.urgent || shortage.is_some() || collects || is_blocked())
+            let takes_turn = || (is_starved || is_blocked()) && self.is_next(&claim.role, room);
+            (claim.urgent || shortage.is_some() || collects || takes_turn())
                 .then_some(Prospect::Ready)?
         } else if (claim.urgent || is_starved && is_held) && missing.is_empty() {
             Prospect::Ending

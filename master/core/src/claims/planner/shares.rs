@@ -129,17 +129,32 @@ impl<'a> Planner<'a> {
 
     /// Returns whether it is a team's turn to preempt: no victim is dying, and no poorer team has waited long enough.
     pub(super) fn is_next_to_preempt(&self, role: &Role, room: &Room<'_>) -> bool {
+        let timeout = self.master.config.fair_share_timeout;
+        let overdue = self.master.starvation.overdue(timeout, self.now);
+        !self.shares().has_victims && self.is_poorest(role, overdue, room)
+    }
+
+    /// Returns whether it is a team's turn for free room, which the allocator would give it.
+    pub(super) fn is_next(&self, role: &Role, room: &Room<'_>) -> bool {
+        let claimants = self.master.claimants.iter();
+        let waiting = claimants.filter(|(_, claimant)| claimant.wants_share());
+        let roles = waiting.filter_map(|(id, _)| self.master.frameworks.get(id)?.roles().first());
+        self.is_poorest(role, roles, room)
+    }
+
+    fn is_poorest<'b>(
+        &self,
+        role: &Role,
+        mut others: impl Iterator<Item = &'b Role>,
+        room: &Room<'_>,
+    ) -> bool {
         let share = |role: &Role, planned: &Quantities| {
             let team = Branch::Role(role.clone());
             let Account { used, gained, .. } = self.shares().account(&team);
             self.share(&team, &(used + &gained + planned), room)
         };
-        let timeout = self.master.config.fair_share_timeout;
-        let mut overdue = self.master.starvation.overdue(timeout, self.now);
-        let is_poorer = |other: &Role| {
-            other != role && share(other, &Quantities::new()) < share(role, &self.held)
-        };
-        !self.shares().has_victims && !overdue.any(is_poorer)
+        let own = share(role, &self.held);
+        others.all(|other| other == role || share(other, &Quantities::new()) >= own)
     }
 
     /// Chooses tasks of other teams to kill for a fair share. Those that soon reach their time limits are left alone.
@@ -190,7 +205,8 @@ impl<'a> Planner<'a> {
 
     /// Returns the share that a team and its siblings would have if they divided their room evenly.
     fn even_share(&self, team: &Branch, room: &Room<'_>) -> f64 {
-        let (mut all, mut weights) = (Quantities::new(), 0.0);
+        let mut all = self.held.clone();
+        let mut weights = 0.0;
         for (branch, account) in &self.shares().branches {
             if branch.is_sibling_role_of(team) && (account.has_claims || !account.used.is_empty()) {
                 all = all + &account.used + &account.gained;

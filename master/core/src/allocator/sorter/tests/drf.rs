@@ -167,3 +167,18 @@ fn excluded_resources_do_not_count() {
     fairness.add(&amounts("cpus:10;gpus:1"));
     assert_eq!(fairness.dominant_share(&amounts("cpus:1;gpus:1")), 0.1);
 }
+
+#[test]
+fn among_teams_with_equal_shares_the_heavier_goes_first_and_equal_ones_alternate() {
+    let mut bench = Bench::drf();
+    bench.weight("teams/c", 2.0);
+    bench.add_with("teams/a", "cpus:1");
+    bench.allocated("teams/a", "cpus:1");
+    bench.add_with("teams/b", "cpus:2");
+    bench.add_with("teams/c", "cpus:4");
+    // The team that has had more allocations has waited longer.
+    assert_eq!(bench.sort(), ["teams/c", "teams/a", "teams/b"]);
+    bench.unallocated("teams/a", "cpus:1");
+    bench.allocated("teams/a", "cpus:1");
+    assert_eq!(bench.sort(), ["teams/c", "teams/b", "teams/a"]);
+}

@@ -296,3 +296,24 @@ fn a_command_that_ends_in_time_borrows_the_room_of_a_large_one() {
         assert_eq!(is_ready, borrows, "{limit:?} {max_seconds:?}");
     }
 }
+
+#[test]
+fn the_room_of_an_unanswered_offer_is_held_only_until_another_team_is_poorer() {
+    let mut shared = Shared::new(&[]);
+    shared.services = shared.framework_in("blog");
+    shared.claim(&work("blog", 9), 1);
+    shared.world.offer(&shared.batch, &shared.agent, "cpus:4");
+    shared.world.now += Duration::from_secs(2);
+    assert_eq!(shared.wait_in("lab", 1), [true]);
+}
+
+#[test]
+fn a_starved_team_takes_free_room_before_it_kills() {
+    let mut shared = Shared::with_shares();
+    shared.run_batch("shop", 4);
+    shared.services = shared.framework_in("lab");
+    assert!(shared.kills_for("lab", 19).is_empty());
+    shared.world.agent(2, "cpus:1;mem:1024");
+    assert!(shared.kills_for("lab", 10).is_empty());
+    assert_eq!(shared.held_cpus(), 1.0);
+}
