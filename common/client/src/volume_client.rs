@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use extensions::image_settings::{LeftFiles, ListedUpload};
 use futures_util::{Stream, StreamExt as _};
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Method, Request, Response, StatusCode};
@@ -12,7 +13,9 @@ use runtime::recordio;
 use runtime_core::percent;
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
-use transfers::{EXPORT_PATH, IMPORT_PATH, Losses, MAX_RECORD_BYTES, USAGE_PATH, Usage};
+use transfers::{
+    COMPARE_PATH, EXPORT_PATH, IMPORT_PATH, Losses, MAX_RECORD_BYTES, USAGE_PATH, Usage,
+};
 
 use crate::agent_client::{AgentError, refused};
 use crate::http_client::fetch::FetchError;
@@ -52,6 +55,24 @@ impl VolumeClient {
     /// If the agent can't be reached or refuses. The status is 404 if it lacks the volume.
     pub async fn usage(&self) -> Result<Usage, AgentError> {
         json(self.get(USAGE_PATH).await?).await
+    }
+
+    /// Returns the files that would keep an upload out of the volume.
+    ///
+    /// # Errors
+    ///
+    /// If the agent can't be reached or refuses. The status is 404 if it is of release 1.14 or earlier.
+    pub async fn compare(&self, upload: ListedUpload) -> Result<Option<LeftFiles>, AgentError> {
+        let [subpath, target] = [&upload.subpath, &upload.target]
+            .map(|path| percent::encode(&path.to_string_lossy()).to_string());
+        let parameters = format!(
+            "&subpath={subpath}&target={target}&replace={}",
+            upload.replaces
+        );
+        let endpoint = self.endpoint(COMPARE_PATH, &parameters)?;
+        let mut request = Request::new(Bytes::from(upload.list));
+        *request.method_mut() = Method::POST;
+        json(accepted(self.client.open(&endpoint, request).await?).await?).await
     }
 
     /// Begins to read the volume's archive.

@@ -182,6 +182,11 @@ impl FileRoots {
     ) -> Result<(File, fs::Metadata), FilesError> {
         let (root, rest) = self.find(shown).ok_or(FilesError::NotFound)?;
         self.authorize(principal, &root)?;
+        let acls = self.authorization.acls();
+        let owner = root.owner().filter(|_| !is_output(&rest));
+        let values = owner.map_or(Ok(()), |owner| {
+            acls.authorize_values(principal, owner.as_owner())
+        });
         let (Root::Log(root) | Root::Sandbox { folder: root, .. }) = root;
         let opened = if rest.as_os_str().is_empty() {
             openat(CWD, &root, READ, Mode::empty()).map_err(io::Error::from)
@@ -192,7 +197,12 @@ impl FileRoots {
             let metadata = file.metadata()?;
             Ok((file, metadata))
         });
-        opened.map_err(|error| FilesError::new(shown, error))
+        let (file, metadata) = opened.map_err(|error| FilesError::new(shown, error))?;
+        // Any file but the output may be a part of the task's definition. Names are no values.
+        if !metadata.is_dir() {
+            values?;
+        }
+        Ok((file, metadata))
     }
 
     /// Lists a directory, sorted by path.
@@ -370,6 +380,12 @@ fn check_kind(metadata: &fs::Metadata) -> Result<(), FilesError> {
 /// Returns whether the fetcher has marked a file with the sticky bit. `chmod -R 1777` marks none.
 fn has_secret(metadata: &fs::Metadata) -> bool {
     metadata.mode() & 0o1002 == 0o1000
+}
+
+/// Returns whether a path is that of a task's output, which may be rotated.
+fn is_output(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    matches!(name.split('.').next(), Some("stdout" | "stderr"))
 }
 
 /// Removes trailing slashes.

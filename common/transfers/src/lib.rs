@@ -10,14 +10,17 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-/// The agent's endpoint that responds with a volume's [`Usage`]. All three take the parameters `id` and `role`.
+/// The agent's endpoint that responds with a volume's [`Usage`]. All take the parameters `id` and `role`.
 pub const USAGE_PATH: &str = "volumes/usage";
 /// The endpoint that responds with a volume's archive.
 pub const EXPORT_PATH: &str = "volumes/export";
 /// The endpoint that takes an archive in RecordIO records, and responds with the [`Losses`].
 pub const IMPORT_PATH: &str = "volumes/import";
+/// The endpoint that takes the list of an upload with `subpath`, `target` and `replace`, and responds with the files that
+/// would keep it out of the volume, or `null`.
+pub const COMPARE_PATH: &str = "volumes/compare";
 
-/// Maximum size of such a record.
+/// Maximum size of a record of an archive.
 pub const MAX_RECORD_BYTES: usize = 256 << 10;
 
 /// The folder in a volume into which an import unpacks. Only the agent's user can enter it.
@@ -26,6 +29,8 @@ pub const STAGING_FOLDER: &str = ".mesos-import";
 pub const STAGED_ROOT: &str = "volume";
 /// The name that a volume contains while an import exchanges its data. No task gets such a volume.
 pub const UNFINISHED_MARK: &str = ".mesos-import-unfinished";
+/// The file in an imported folder whose owner is only the person who has imported it. The first task takes its files over.
+pub const OWNERLESS_MARK: &str = ".mesos-imported";
 
 /// The argument of `mesos-fetcher` that comes before an [`Order`] as JSON.
 pub const FETCHER_ARGUMENT: &str = "--volume";

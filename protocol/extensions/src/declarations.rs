@@ -1,4 +1,4 @@
-//! The labels by which a task's first `TASK_RUNNING` tells the `VOLUME` and `EXPOSE` of its image.
+//! The labels by which a task's first `TASK_RUNNING` tells the `VOLUME`, `EXPOSE` and digest of its image.
 //!
 //! Only the agent is sure to reach the image's registry, so the scheduler learns them from there.
 
@@ -6,6 +6,7 @@ use messages::v1::Label;
 
 const VOLUME_LABEL: &str = "image_volume";
 const PORT_LABEL: &str = "image_port";
+const DIGEST_LABEL: &str = "image_digest";
 
 /// Maximum number of labels of each kind.
 const MAX_LABELS: usize = 32;
@@ -27,6 +28,19 @@ pub fn labels(volumes: &[String], ports: &[String]) -> Vec<Label> {
         }));
     }
     labels
+}
+
+/// Returns the label with the digest under which a registry has the image.
+pub fn digest_label(digest: String) -> Label {
+    Label {
+        key: DIGEST_LABEL.to_owned(),
+        value: Some(digest),
+    }
+}
+
+/// Returns the digest in the labels of a status update.
+pub fn digest(labels: &[Label]) -> Option<&str> {
+    values(labels, DIGEST_LABEL).next()
 }
 
 /// Iterates over the paths of `VOLUME` in the labels of a status update.

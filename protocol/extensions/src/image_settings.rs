@@ -81,7 +81,20 @@ pub struct Kept {
     pub replaces: bool,
 }
 
-/// The files in a volume that differ from their upload, because it has not replaced them.
+/// An upload that a dry run compares with its volume.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ListedUpload {
+    /// Its path in the volume.
+    pub subpath: PathBuf,
+    /// Its path in the container.
+    pub target: PathBuf,
+    /// See [`Kept::replaces`].
+    pub replaces: bool,
+    /// The hashes of its files, in the format of the manifest in the volume.
+    pub list: Vec<u8>,
+}
+
+/// The files in a volume that keep an upload from being applied.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LeftFiles {
@@ -89,6 +102,10 @@ pub struct LeftFiles {
     pub paths: Vec<(String, LeftCause)>,
     /// The number of the others.
     pub further: usize,
+    /// The number of the upload's new and changed entries, of which none is applied. Agents of release 1.14 send none,
+    /// and apply those that they can.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub withheld: Option<usize>,
 }
 
 /// The reason why a file in a volume differs from its upload.
@@ -99,6 +116,8 @@ pub enum LeftCause {
     Removed,
     /// Both the upload and a container have changed it.
     Changed,
+    /// The upload would replace it, but no earlier upload has put it there.
+    Foreign,
 }
 
 impl fmt::Display for LeftCause {
@@ -106,6 +125,7 @@ impl fmt::Display for LeftCause {
         f.write_str(match self {
             Self::Removed => "the deployment no longer has it",
             Self::Changed => "the program has changed it",
+            Self::Foreign => "no deployment has put it there, so delete it in the volume first",
         })
     }
 }

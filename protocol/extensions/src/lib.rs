@@ -6,11 +6,11 @@
 //! | module | from | carries |
 //! | --- | --- | --- |
 //! | [`image_settings`] | the scheduler | the options of a container for which `ContainerInfo` has no field |
-//! | [`task`] | the scheduler | the order of a shutdown, the mark of a one-off task, and the address of a health check |
+//! | [`task`] | the scheduler | the order of a shutdown, the marks of a one-off task and of a lookup, and the address of a health check |
 //! | [`ends`] | an agent or executor | the exit status of a task, the limit that it has run into, and the fate of its executor |
 //! | [`images`] | both | the digest and the declarations of an image, and the end of a container's files |
-//! | [`declarations`] | an executor | the `VOLUME` and `EXPOSE` of a running task's image |
-//! | [`session`] | `mesos exec` | a user of the image |
+//! | [`declarations`] | an executor | the `VOLUME`, `EXPOSE` and digest of a running task's image |
+//! | [`session`] | `mesos exec` | a user and the entry point of the image |
 //! | [`launches`] | both | the revision of the scheduler's state, and the latest runs of its jobs |
 //! | [`networks`] | both | the lists of the groups' private networks |
 //! | [`descriptions`] | both | the owner and the generation of each copy of a volume |
@@ -60,6 +60,8 @@ pub enum Extension {
     FurtherNetworks,
     /// The note and the messages of [`launches`].
     RememberedLaunches,
+    /// [`session::use_entrypoint`].
+    SessionEntrypoints,
 }
 
 impl Extension {
@@ -74,7 +76,7 @@ impl Extension {
             | Self::KeptResults
             | Self::PersonalUsers
             | Self::FurtherNetworks => "1.14",
-            Self::RememberedLaunches => "1.15",
+            Self::RememberedLaunches | Self::SessionEntrypoints => "1.15",
         }
     }
 

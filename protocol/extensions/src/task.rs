@@ -4,6 +4,7 @@ use messages::v1::Labels;
 
 const STOP_BEFORE_LABEL: &str = "mesos.stop_before";
 const ONE_OFF_LABEL: &str = "mesos.one_off";
+const LOOKUP_LABEL: &str = "mesos.looks_up_image";
 const CHECK_ADDRESS_LABEL: &str = "mesos.check_address";
 
 /// Maximum number of tasks that one names for a shutdown.
@@ -65,4 +66,14 @@ pub fn mark_one_off(labels: &mut Option<Labels>) {
 /// Returns whether a task has the mark of [`mark_one_off`].
 pub fn is_one_off(labels: Option<&Labels>) -> bool {
     crate::find(labels, ONE_OFF_LABEL).is_some()
+}
+
+/// Marks a task whose agent asks the registry what its image's tag stands for. A stored image serves only if that fails.
+pub fn mark_lookup(labels: &mut Option<Labels>) {
+    crate::add(labels, LOOKUP_LABEL, "true".to_owned());
+}
+
+/// Returns whether a task has the mark of [`mark_lookup`].
+pub fn looks_up_image(labels: Option<&Labels>) -> bool {
+    crate::find(labels, LOOKUP_LABEL).is_some()
 }

@@ -12,6 +12,10 @@ pub const LABEL: &str = "missing_abilities";
 /// The attribute with the comma-separated names of the abilities that an agent lacks.
 pub const ATTRIBUTE: &str = "@lacks";
 
+/// The way to give an agent [`Ability::Bridge`].
+pub const BRIDGE_ADVICE: &str = "Install the packages containernetworking-plugins and iptables, and restart mesos-agent. Without \
+                                 such a package, unpack a release of the CNI project's plugins into /opt/cni/bin.";
+
 /// An ability of an agent. Its number is that of the capability which says that the agent lacks it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Ability {

@@ -202,6 +202,8 @@ impl fmt::Display for Action {
 pub struct Acls {
     /// Whether to allow what no rule matches.
     is_permissive: bool,
+    /// Whether only those who may change a task may read its values.
+    has_private_values: bool,
     rules: BTreeMap<Action, Vec<Rule>>,
     /// The number of each action's first rules that are from `--team_acls`.
     prepended: BTreeMap<Action, usize>,
@@ -217,6 +219,7 @@ impl Default for Acls {
     fn default() -> Self {
         Self {
             is_permissive: true,
+            has_private_values: false,
             rules: BTreeMap::new(),
             prepended: BTreeMap::new(),
             acts_as: BTreeMap::new(),
@@ -384,6 +387,7 @@ impl Acls {
             *self.prepended.entry(action).or_default() += rules.len();
             self.rules.entry(action).or_default().splice(..0, rules);
         }
+        self.has_private_values |= first.has_private_values;
         self.acts_as.extend(first.acts_as);
         self.ignored_keys.extend(first.ignored_keys);
         self.doubts.extend(first.doubts);

@@ -36,6 +36,7 @@ pub mod uploads;
 pub mod usage;
 pub mod uuid;
 pub mod validation;
+pub mod values;
 
 pub use ids::{AgentId, ContainerId, ExecutorId, FrameworkId, OfferId, OperationId, TaskId};
 pub use resources::{

@@ -16,7 +16,7 @@ const FOR_ALL_LOGINS: &[&str] = &[
     "/ui/roles", "/ui/services", "/ui/tasks", "/unreserve", "/usage", "/usage/history", "/weights",
     // The agent.
     "/api/v1/executor", "/api/v1/executor/containers", "/open-volumes",
-    "/volumes/export", "/volumes/import", "/volumes/usage",
+    "/volumes/compare", "/volumes/export", "/volumes/import", "/volumes/usage",
     // The scheduler.
     "/candidates", "/deployments", "/evacuate", "/jobs", "/output", "/ping", "/proxies", "/scheduler", "/services",
     "/summary", "/teams", "/ui", "/v1", "/v1/scheduler", "/v2/apps", "/v2/deployments", "/v2/events", "/v2/groups", "/v2/info",

@@ -65,6 +65,11 @@ impl<'de> Visitor<'de> for AclsVisitor {
                     acls.is_permissive = text == "true";
                     continue;
                 }
+                ("private_values", Other::Bool(value)) => {
+                    acls.has_private_values = value;
+                    continue;
+                }
+                ("private_values", _) => "'private_values' must be true or false".to_owned(),
                 ("permissive", _) => "'permissive' must be true or false".to_owned(),
                 // Their author relies on these, and they would allow what they are meant to refuse.
                 (_, Other::Bool(false)) => {

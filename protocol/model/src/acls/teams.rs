@@ -70,6 +70,39 @@ impl Acls {
         self.authorize(principal, action, Some(owner.user))
     }
 
+    /// Returns whether the rules have `private_values`.
+    pub const fn has_private_values(&self) -> bool {
+        self.has_private_values
+    }
+
+    /// Decides about the variables, files, commands and checks of a task. With `private_values`, they are for those who
+    /// may change the task's team, or run their own commands as its user.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the principal may not read them.
+    pub fn authorize_values(
+        &self,
+        principal: Option<&str>,
+        owner: Owner<'_>,
+    ) -> Result<(), Unauthorized> {
+        let as_user = |action| self.authorize(principal, action, Some(owner.user)).is_ok();
+        if !self.has_private_values || as_user(Action::RunTasks) {
+            return Ok(());
+        }
+        match owner.role.and_then(crate::teams::of_role) {
+            Some(team) => self.authorize(principal, Action::ChangeGroups, Some(team)),
+            None if self.lists(principal, Action::DeployAsUsers, owner.user) => Ok(()),
+            None => self.authorize_unknown(principal, Action::ChangeGroups),
+        }
+    }
+
+    /// Returns whether a principal may read the values of all tasks.
+    pub fn shows_all_values(&self, principal: Option<&str>) -> bool {
+        let allows_all = |action| self.allows_all(principal, action);
+        !self.has_private_values || allows_all(Action::RunTasks) || allows_all(Action::ChangeGroups)
+    }
+
     /// Returns whether the first rule for an object allows it by name. Neither `ANY` nor `permissive` counts, so a new kind of object
     /// doesn't widen the rules that were written without it.
     pub fn lists(&self, principal: Option<&str>, action: Action, object: &str) -> bool {

@@ -135,6 +135,13 @@ impl Resource {
             .is_some_and(|reservation| reservation.kind == ReservationKind::Dynamic)
     }
 
+    /// Returns whether its reservation has labels. With those, a framework keeps it for one of its own tasks.
+    pub fn has_reservation_labels(&self) -> bool {
+        let reservations = self.reservations().iter();
+        let mut labels = reservations.filter_map(|reservation| reservation.labels.as_ref());
+        labels.any(|labels| !labels.labels.is_empty())
+    }
+
     /// Returns whether the resource has refined reservations.
     pub fn has_refined_reservations(&self) -> bool {
         self.reservations().len() > 1
