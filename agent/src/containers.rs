@@ -264,6 +264,7 @@ fn config(launch: ContainerLaunch) -> ContainerConfig {
         has_result: extensions::results::has_result(labels),
         rules: ImageRules::of(labels),
         image_user: image_user(labels).map(str::to_owned),
+        looks_up_image: extensions::task::looks_up_image(labels),
         image_settings: extensions::image_settings::label(labels).map(str::to_owned),
     }
 }

@@ -44,6 +44,10 @@ pub(crate) fn publish(
                 u64::from(networks.lacks_forwarding),
             ),
             (
+                "containerizer/mesos/cni/bridge_programs_missing",
+                u64::from(networks.lacks_bridge_programs),
+            ),
+            (
                 "containerizer/mesos/cni/plugins_active",
                 networks.plugins_active as u64,
             ),

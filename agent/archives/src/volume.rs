@@ -17,8 +17,8 @@ use std::process::ExitCode;
 use serde::Serialize;
 use transfers::Order;
 
-pub use self::envelope::verify;
-pub use self::pack::{measure, pack};
+pub use self::envelope::{is_export, verify};
+pub use self::pack::{measure, pack, pack_ownerless};
 
 /// Maximum number of folders in a path. A walk has an open file for each.
 const MAX_DEPTH: usize = 255;

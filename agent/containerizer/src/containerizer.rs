@@ -184,6 +184,8 @@ pub trait UploadSource: Send + Sync + fmt::Debug {
 pub struct NetworkLoad {
     /// Whether containers have networks, and the machine forwards no packets of IPv4.
     pub lacks_forwarding: bool,
+    /// Whether the agent would provide a bridge, but the machine lacks the programs for it.
+    pub lacks_bridge_programs: bool,
     /// CNI plugins that run.
     pub plugins_active: usize,
     /// Ended containers that have failed to leave their networks, and still try.
@@ -225,6 +227,8 @@ pub struct ContainerConfig {
     pub image_user: Option<String>,
     /// The value of the task's label [`image_settings`](extensions::image_settings).
     pub image_settings: Option<String>,
+    /// Whether the task [asks the registry first](extensions::task::mark_lookup).
+    pub looks_up_image: bool,
     /// Whether its output is the result of a batch, and so is never rotated.
     pub has_result: bool,
     /// The `data` of its task, which the fetcher gets on its standard input. It can have secrets.

@@ -242,6 +242,20 @@ impl Provisioner {
         self.provider().map(drop)
     }
 
+    /// Asks the registry what the tag of a stored image stands for now, so that the next pull gets that. Returns the error.
+    pub(crate) async fn look_up(&self, image: &v1::Image) -> Option<images::Error> {
+        let (store, pull) = (&self.provider().ok()?.store, request(image).ok()?);
+        let uncached = Pull {
+            cached: false,
+            ..pull
+        };
+        store
+            .has_tag(pull)
+            .then(|| store.describe(uncached, drop))?
+            .await
+            .err()
+    }
+
     /// Pulls an image, and prepares its files for a container. The future may be dropped at any time:
     /// [`remove`](Self::remove) undoes it. `lasting` names the folder in which its changes outlive it.
     pub(crate) async fn provision(

@@ -7,10 +7,11 @@ use messages::v1::{Operation, Task, TaskInfo};
 use model::acls::{Acls, Action, Owner};
 use model::operation::Conversion;
 use model::resources::Resource;
+use model::values::Values;
 
 use crate::agent::Snapshot;
 use crate::config::Config;
-use crate::state::{Executor, Framework, State};
+use crate::state::{Executor, Framework, State, Work};
 
 /// A client that reads the state.
 #[derive(Debug, Clone, Copy)]
@@ -77,14 +78,61 @@ impl Viewer<'_> {
                 )
             })
         });
+        if !self.reads_values(executor.owner(user)) {
+            hide_values(&mut visible);
+        }
         Some(Arc::new(visible))
+    }
+
+    fn reads_values(self, owner: Owner<'_>) -> bool {
+        self.acls.authorize_values(self.principal, owner).is_ok()
     }
 
     fn framework(self, framework: &Arc<Framework>) -> Option<Arc<Framework>> {
         let user = &framework.info.user;
         let is_visible = Owner::all_of_framework(&framework.info)
             .any(|it| self.may_see(Action::ViewFrameworks, it));
-        is_visible.then(|| select(framework, |executor| self.executor(executor, user)))
+        let mut visible =
+            is_visible.then(|| select(framework, |executor| self.executor(executor, user)))?;
+        if !self.acls.shows_all_values(self.principal) {
+            for launch in Arc::make_mut(&mut visible).pending.iter_mut() {
+                let launch = Arc::make_mut(launch);
+                Arc::make_mut(&mut launch.executor_info).hide_values();
+                launch.work.hide_values();
+            }
+        }
+        Some(visible)
+    }
+}
+
+fn hide_values(executor: &mut Executor) {
+    let shown = |task: &Arc<Task>| {
+        let mut task = Task::clone(task);
+        task.hide_values();
+        Arc::new(task)
+    };
+    Arc::make_mut(&mut executor.info).hide_values();
+    for tasks in [&mut executor.launched, &mut executor.terminated] {
+        *tasks = tasks
+            .iter()
+            .map(|(id, task)| (id.clone(), shown(task)))
+            .collect();
+    }
+    executor.completed = executor.completed.iter().map(shown).collect();
+    for queued in executor.queued.iter_mut() {
+        queued.work.hide_values();
+    }
+}
+
+impl Values for Work {
+    fn hide_values(&mut self) {
+        match self {
+            Self::Task(task) => Arc::make_mut(task).hide_values(),
+            Self::Group(group) => Arc::make_mut(group)
+                .tasks
+                .iter_mut()
+                .for_each(Values::hide_values),
+        }
     }
 }
 
@@ -136,7 +184,7 @@ impl Snapshot {
             Action::ViewExecutors,
             Action::ViewTasks,
         ];
-        if !viewer.may_all(&kinds) {
+        if !viewer.may_all(&kinds) || !viewer.acls.shows_all_values(viewer.principal) {
             let visible = Arc::make_mut(&mut visible);
             visible.state = self.state.select(|framework| viewer.framework(framework));
         }

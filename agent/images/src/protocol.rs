@@ -58,6 +58,9 @@ pub struct PullOrder {
     /// The ID of a stored image with this name. If the registry still has its configuration, only that is read.
     #[serde(default)]
     pub stored: Option<Digest>,
+    /// The image that the name stood for last time, if no layers are needed. It is the answer if the registry confirms it.
+    #[serde(default)]
+    pub known: Option<Image>,
     /// The agent's configuration of Docker's client, as JSON.
     pub docker_config: Option<String>,
     /// The task's own configuration, which takes precedence.

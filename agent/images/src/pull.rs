@@ -113,6 +113,18 @@ impl Store {
         Ok(lease.image().clone())
     }
 
+    /// Returns whether a name without a digest has a stored description. Blocks briefly.
+    pub fn has_tag(&self, pull: Pull<'_>) -> bool {
+        let secret = pull.secret.map(String::from_utf8_lossy);
+        let name = pull
+            .name
+            .parse::<Name>()
+            .ok()
+            .filter(|name| name.digest().is_none());
+        let key = name.and_then(|name| self.key(&name, secret.as_deref()).ok());
+        key.is_some_and(|key| self.disk().record(&key).is_some())
+    }
+
     async fn get(
         &self,
         pull: Pull<'_>,
@@ -303,6 +315,11 @@ impl Job {
             source: options.source.clone(),
             registries,
             stored: self.stored.as_ref().map(|it| it.image().id.clone()),
+            known: (disk.record(&self.key))
+                .filter(|record| {
+                    self.extent == Extent::Description && record.version >= RECORD_VERSION
+                })
+                .map(|record| record.image),
             docker_config: options.docker_config.clone(),
             secret: self.secret.clone(),
             stall_timeout: options.stall_timeout,

@@ -38,7 +38,7 @@ pub use path_walk::open_folder_without_links;
 pub use supervisor::StatusRecord;
 use supervisor::Supervisor;
 use system::Linux;
-pub use system::lock_volume;
+pub use system::{compare_upload, list_upload, lock_volume};
 
 const USAGE: &str = "Usage: mesos-containerizer launch
 Starts the command of a container. Only the agent runs this program, with a socket as its standard

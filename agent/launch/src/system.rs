@@ -35,6 +35,7 @@ use rustix::thread::{self, CapabilitySet, CapabilitySets};
 use seccompiler::sock_filter;
 
 pub(crate) use self::keep::Update;
+pub use self::keep::{compare_upload, list_upload};
 pub(crate) use self::volume::Writer;
 pub use self::volume::lock_volume;
 use crate::info::{Credentials, INPUT_FILE, Input, Instruction};

@@ -1,12 +1,13 @@
-//! `/volumes/usage`, `/volumes/export` and `/volumes/import`.
+//! `/volumes/usage`, `/volumes/compare`, `/volumes/export` and `/volumes/import`.
 
 use daemon::{Authorization, refusal};
 use extensions::descriptions::ACTOR;
+use extensions::image_settings::ListedUpload;
 use model::acls::{Acls, Action, Unauthorized};
 use model::teams;
 use runtime::Context;
 use runtime::http::{Access, Help, Method, Published as Endpoint, Request, Response};
-use transfers::{EXPORT_PATH, IMPORT_PATH, Sender, USAGE_PATH};
+use transfers::{COMPARE_PATH, EXPORT_PATH, IMPORT_PATH, Sender, USAGE_PATH};
 
 use crate::actor::Agent;
 use crate::volume_copies::{Operation, VolumeRequest};
@@ -21,6 +22,7 @@ const ACTIONS: [Action; 3] = [
 #[derive(Clone, Copy)]
 enum Route {
     Usage,
+    Compare,
     Export,
     Import,
 }
@@ -31,6 +33,11 @@ pub(super) fn publish(authorization: &Authorization, context: &Context<'_, Agent
             USAGE_PATH,
             Route::Usage,
             "The amount of data in a persistent volume.",
+        ),
+        (
+            COMPARE_PATH,
+            Route::Compare,
+            "The files in a persistent volume that stand in the way of an upload.",
         ),
         (
             EXPORT_PATH,
@@ -83,6 +90,12 @@ fn read(
     let sender = authorize(acls, request.principal(), role).map_err(|error| refusal(&error))?;
     let operation = match route {
         Route::Usage => Operation::Measure,
+        Route::Compare => Operation::Compare(ListedUpload {
+            subpath: request.query("subpath").unwrap_or_default().into(),
+            target: request.query("target").unwrap_or_default().into(),
+            replaces: request.query("replace") == Some("true"),
+            list: request.body().to_vec(),
+        }),
         Route::Export => Operation::Export,
         Route::Import => Operation::Import {
             archive: (request

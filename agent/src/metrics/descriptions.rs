@@ -221,6 +221,11 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "1 while containers have networks of their own, and net.ipv4.ip_forward is 0.",
     ),
     Description::gauge(
+        "containerizer/mesos/cni/bridge_programs_missing",
+        "agent_bridge_programs_missing",
+        "1 if the agent has started without the CNI plugins or iptables that its bridge needs.",
+    ),
+    Description::gauge(
         "containerizer/mesos/cni/plugins_active",
         "agent_cni_plugins_active",
         "CNI plugins that run. At 32, further calls wait.",

@@ -6,6 +6,7 @@ use std::{fmt, fs, io};
 
 use agent_core::{Config, VolumeFolder};
 use daemon::store::replace_file;
+use extensions::image_settings::{LeftFiles, ListedUpload};
 use futures_util::future::LocalBoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite};
 use transfers::Order;
@@ -21,6 +22,9 @@ const DESCRIPTIONS_FILE: &str = "volumes/descriptions.json";
 pub trait VolumeFiles: Send + Sync + fmt::Debug {
     /// Returns the state of a volume's folder, or `None` if it doesn't exist.
     fn inspect(&self, folder: PathBuf) -> Answer<Option<FolderState>>;
+
+    /// Returns the files that would keep an upload out of a volume.
+    fn compare(&self, folder: PathBuf, upload: ListedUpload) -> Answer<Option<LeftFiles>>;
 
     /// Takes a step of an import.
     fn change(&self, folder: PathBuf, change: FolderChange) -> Answer<()>;
@@ -109,6 +113,10 @@ impl VolumeFiles for RealVolumeFiles {
                 free_inodes: install::free_inodes(&folder)?,
             }))
         })
+    }
+
+    fn compare(&self, folder: PathBuf, upload: ListedUpload) -> Answer<Option<LeftFiles>> {
+        on_disk(move || launch::compare_upload(&folder, &upload))
     }
 
     fn change(&self, folder: PathBuf, change: FolderChange) -> Answer<()> {

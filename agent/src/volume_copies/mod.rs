@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use extensions::descriptions::ACTOR;
+use extensions::image_settings::ListedUpload;
 use runtime::http::{Responder, Response, Upload};
 use runtime::metrics::Gauge;
 use runtime::{Actor, Context, Declaration, Node, Placement, SpawnError, local_message};
@@ -48,6 +49,7 @@ local_message!(VolumeRequest = "agent.VolumeRequest");
 
 pub(crate) enum Operation {
     Measure,
+    Compare(ListedUpload),
     Export,
     Import {
         archive: Upload,
@@ -62,7 +64,7 @@ struct VolumeCopies {
     descriptions: Descriptions,
     /// The exports and imports in progress, by their volumes' folders.
     transfers: BTreeMap<PathBuf, Transfer>,
-    /// Number of measurements in progress.
+    /// Number of measurements and comparisons in progress.
     measurements: usize,
     requests_shown: Gauge,
     is_polling: bool,
@@ -100,6 +102,17 @@ impl VolumeCopies {
         };
         match request.operation {
             Operation::Measure => self.measure(volume, responder, context),
+            Operation::Compare(upload) => {
+                self.measurements += 1;
+                let comparing = self.files.compare(volume.folder().to_owned(), upload);
+                context.run(comparing, move |actor, left, _| {
+                    actor.measurements -= 1;
+                    responder.answer(match left {
+                        Ok(left) => Response::json(&left),
+                        Err(error) => Response::text(422, error),
+                    });
+                });
+            }
             Operation::Export => {
                 info!(principal, %volume, "audit: a client exports a volume");
                 self.export(volume, responder, context);

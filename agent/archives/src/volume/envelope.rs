@@ -54,6 +54,13 @@ impl<W: Write> Envelope<W> {
     }
 }
 
+/// Returns whether a file is a volume's export, and not an archive of another program. Leaves its position alone.
+pub fn is_export(file: &std::fs::File) -> bool {
+    let mut start = [0; 2 * BLOCK_BYTES];
+    std::os::unix::fs::FileExt::read_exact_at(file, &mut start, 0).is_ok()
+        && is_start(&start).unwrap_or(true)
+}
+
 /// Returns whether an archive that starts with these two blocks has an envelope. Fails if that is in a later format.
 pub(super) fn is_start(blocks: &[u8]) -> io::Result<bool> {
     let (header, record) = blocks.split_at_checked(BLOCK_BYTES).unwrap_or_default();

@@ -10,7 +10,7 @@ use std::path::Path;
 use rustix::fs::{fgetxattr, flistxattr, readlinkat};
 use rustix::io::Errno;
 use tar::{Builder, EntryType};
-use transfers::Contents;
+use transfers::{Contents, OWNERLESS_MARK};
 
 use super::envelope::{BLOCK_BYTES, Envelope};
 use super::headers;
@@ -53,13 +53,33 @@ pub fn measure(volume: &Path) -> io::Result<Contents> {
 ///
 /// If a file can't be read or changes meanwhile, or the archive can't be written.
 pub fn pack(volume: &Path, archive: impl Write) -> io::Result<()> {
+    append_all(volume, archive)?.into_inner()?.seal()
+}
+
+/// Writes the archive of a folder with the [`OWNERLESS_MARK`].
+///
+/// # Errors
+///
+/// The same as for [`pack`].
+pub fn pack_ownerless(folder: &Path, archive: impl Write) -> io::Result<()> {
+    let mut builder = append_all(folder, archive)?;
+    if folder.join(OWNERLESS_MARK).symlink_metadata().is_err() {
+        let mut mark = headers::header(EntryType::Regular, OWNERLESS_MARK.as_bytes(), 0);
+        mark.set_uid(folder.metadata()?.uid().into());
+        mark.set_cksum();
+        builder.append(&mark, io::empty())?;
+    }
+    builder.into_inner()?.seal()
+}
+
+fn append_all<W: Write>(volume: &Path, archive: W) -> io::Result<Builder<Envelope<W>>> {
     let mut builder = Builder::new(Envelope::create(archive)?);
     let mut buffer = vec![0; MAX_ATTRIBUTE_BYTES];
     walk(volume, |found| match kind(&found) {
         Some(kind) => append(&mut builder, kind, &found, &mut buffer),
         None => Ok(()),
     })?;
-    builder.into_inner()?.seal()
+    Ok(builder)
 }
 
 /// Returns the type of an entry, or `None` for a socket or a device.

@@ -1,6 +1,6 @@
 //! Unpacks a volume's archive into a staging folder that nobody else can enter.
 //!
-//! Each entry must be in a folder that this archive has created, and none replaces another. So no path leads through a
+//! Each entry must be in a folder that this archive has created, and none replaces a folder. So no path leads through a
 //! link, or out of that folder. In our own archives each folder is followed by its content. Other programs write entries
 //! in any order, and leave folders out.
 
@@ -66,7 +66,7 @@ pub(super) fn unpack(
         tar::unpack(BufReader::with_capacity(1, &mut envelope), &mut tree)?;
         envelope.verify()?;
     }
-    if tree.folders.is_empty() {
+    if tree.folders.is_empty() || (is_plain && fs::read_dir(&tree.root)?.next().is_none()) {
         return Err(io::Error::other("it is empty"));
     }
     tree.leave_folders(0)?;
@@ -214,6 +214,10 @@ impl Tree {
             }
         }
         let path = self.root.join(&inside);
+        // `tar -u` appends a file's later versions.
+        if self.is_plain && path.symlink_metadata().is_ok_and(|former| former.is_file()) {
+            fs::remove_file(&path)?;
+        }
         match &entry.kind {
             Kind::Device(..) if self.is_plain => {
                 self.lost.devices += 1;

@@ -95,6 +95,8 @@ struct Shared {
     root: PathBuf,
     /// The folder with the configuration of the default bridge, if the agent has one.
     default_dir: Option<PathBuf>,
+    /// Whether that bridge has lacked its programs at the start.
+    lacks_bridge_programs: bool,
     plugins: Plugins,
     restorations: firewall::Counters,
     /// The containers that join or leave networks. One that has joined may be missing.
@@ -126,6 +128,9 @@ impl Cni {
                 .isolation
                 .serves_images
                 .then(|| options.work_dir.join(default_bridge::FOLDER)),
+            lacks_bridge_programs: options.isolation.serves_images
+                && networks.config_dir.is_none()
+                && !missing_programs(&networks.plugin_dirs).is_empty(),
             plugins: Plugins::new(networks.plugin_timeout),
             restorations: firewall::Counters::default(),
             options: networks.clone(),
@@ -304,6 +309,7 @@ impl Isolator for Cni {
     fn network_load(&self) -> Option<NetworkLoad> {
         Some(NetworkLoad {
             lacks_forwarding: self.0.lacks_forwarding(),
+            lacks_bridge_programs: self.0.lacks_bridge_programs,
             plugins_active: self.0.plugins.active(),
             containers_stuck: self.0.retrying(),
             rules_restored: self.0.restorations.succeeded(),

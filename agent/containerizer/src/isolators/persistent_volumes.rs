@@ -3,7 +3,7 @@
 //! As in Apache Mesos, a volume is mounted with `filesystem/linux` and in images, and is a symbolic link otherwise.
 //! One in a closed folder is always mounted, since the task could not follow a link.
 //! Mounts are made in the agent's namespace, so that volumes can come and go while an executor runs. They outlive
-//! the agent, so each is stored before it is made. Nothing here removes a file in a volume.
+//! the agent, so each is stored before it is made. Nothing here removes a user's file in a volume.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, Permissions};
@@ -205,6 +205,9 @@ impl PersistentVolumes {
             ));
         }
         let sandbox = container.open_sandbox()?;
+        if !volume.is_read_only {
+            take_over_import(&sandbox, &volume.source)?;
+        }
         let is_in_image = container.record.get().images.inside.is_some();
         // The files of an image's users keep their numbers.
         let with_content =
@@ -305,6 +308,24 @@ fn describe(resource: &Resource, work_dir: &Path) -> Result<(String, Volume), &'
         is_attached: true,
     };
     Ok((name.to_string_lossy().into_owned(), volume))
+}
+
+/// Gives the files of an imported folder to the owner of the sandbox, if the import has left them without an owner.
+fn take_over_import(sandbox: &OwnedFd, folder: &Path) -> io::Result<()> {
+    let mark = folder.join(transfers::OWNERLESS_MARK);
+    let Ok(marked) = mark.symlink_metadata() else {
+        return Ok(());
+    };
+    let (owner, found) = (fstat(sandbox)?, folder.metadata()?);
+    // Only the folder's owner can give it away.
+    if owner.st_uid != 0 && geteuid().is_root() && marked.uid() == found.uid() {
+        let next = (owner.st_uid, owner.st_gid);
+        volume_owner::hand_over(folder, (found.uid(), found.gid()), next)?;
+        chown(folder, Some(owner.st_uid), Some(owner.st_gid))?;
+    }
+    // Another launch may have removed it.
+    let _ = fs::remove_file(mark);
+    Ok(())
 }
 
 /// Gives a shared volume to the owner of the sandbox, if it is empty and has no owner yet. As with a named volume of

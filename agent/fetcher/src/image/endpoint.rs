@@ -14,7 +14,7 @@ use reqwest::{StatusCode, Url};
 use super::address::address;
 use super::challenge::Challenge;
 use super::context::PullContext;
-use super::http::{self, ANY_TYPE, Client, Request, Response};
+use super::http::{self, ANY_TYPE, Client, Part, Request, Response};
 use super::login::{self, Login};
 use super::session::Session;
 use super::{lock, status};
@@ -44,12 +44,21 @@ impl Endpoint {
 
     /// Gets a resource of the repository from the byte `offset` on. Logs in where that is needed.
     pub(super) fn get(&self, resource: &str, accept: &str, offset: u64) -> io::Result<Response> {
+        self.request(resource, accept, Part::From(offset))
+    }
+
+    /// Gets only the headers of a resource.
+    pub(super) fn head(&self, resource: &str, accept: &str) -> io::Result<Response> {
+        self.request(resource, accept, Part::Headers)
+    }
+
+    fn request(&self, resource: &str, accept: &str, part: Part) -> io::Result<Response> {
         let mut url = self.client.registry.clone();
         url.set_path(&format!("/v2/{}/{resource}", self.location.path));
         if let Some(mirrored) = &self.location.mirrored {
             url.query_pairs_mut().append_pair("ns", mirrored);
         }
-        let mut response = self.send(&url, accept, offset)?;
+        let mut response = self.send(&url, accept, part)?;
         // A server that refuses a new authorization means it.
         let mut renewed = Vec::new();
         for _ in 0..MAX_LOGINS {
@@ -62,7 +71,7 @@ impl Endpoint {
             if self.log_in(&server, challenge, &response.authorization)? {
                 renewed.push(http::server(&server));
             }
-            response = self.send(&url, accept, offset)?;
+            response = self.send(&url, accept, part)?;
         }
         let refusal = lock(&self.sessions)
             .get(&response.server())
@@ -75,18 +84,18 @@ impl Endpoint {
         let response = self.client.send(&Request {
             url: url.clone(),
             accept: ANY_TYPE,
-            offset,
+            part: Part::From(offset),
             form: None,
             authorize: &|_| Ok(None),
         })?;
         status::check(response, &self.location.registry, None)
     }
 
-    fn send(&self, url: &Url, accept: &str, offset: u64) -> io::Result<Response> {
+    fn send(&self, url: &Url, accept: &str, part: Part) -> io::Result<Response> {
         self.client.send(&Request {
             url: url.clone(),
             accept,
-            offset,
+            part,
             form: None,
             authorize: &|url| self.authorization(url),
         })
@@ -121,7 +130,7 @@ impl Endpoint {
         // Docker begins each pull at `/v2/`, so some registries send their challenge nowhere else.
         let root = url.join("/v2/").ok();
         let root = root.filter(|root| url.path().starts_with(root.path()))?;
-        let response = self.send(&root, ANY_TYPE, 0).ok()?;
+        let response = self.send(&root, ANY_TYPE, Part::From(0)).ok()?;
         let mut challenge = response.challenge()?;
         if let Challenge::Bearer(parameters) = &mut challenge {
             // It can't be the scope of this repository.

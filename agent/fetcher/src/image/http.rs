@@ -37,12 +37,19 @@ pub(super) struct Client {
 pub(super) struct Request<'a> {
     pub(super) url: Url,
     pub(super) accept: &'a str,
-    /// The first byte that is needed.
-    pub(super) offset: u64,
-    /// An encoded form to post. Without one, the method is `GET`.
+    pub(super) part: Part,
+    /// An encoded form to post.
     pub(super) form: Option<&'a str>,
     /// Returns the header `Authorization` for the URL, and for each target of a redirect.
     pub(super) authorize: &'a dyn Fn(&Url) -> io::Result<Option<String>>,
+}
+
+/// The part of a resource that is needed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Part {
+    Headers,
+    /// The content, from this byte on.
+    From(u64),
 }
 
 /// A response, and the reader of its body.
@@ -106,13 +113,14 @@ impl Client {
                     .post(url.clone())
                     .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
                     .body(form.to_owned()),
+                None if request.part == Part::Headers => client.head(url.clone()),
                 None => client.get(url.clone()),
             };
             if let Some(authorization) = &authorization {
                 builder = builder.header(AUTHORIZATION, authorization);
             }
-            if request.offset > 0 {
-                builder = builder.header(RANGE, format!("bytes={}-", request.offset));
+            if let Part::From(offset @ 1..) = request.part {
+                builder = builder.header(RANGE, format!("bytes={offset}-"));
             }
             // Digests and ranges refer to the bytes as they are stored.
             let builder = builder.header(ACCEPT_ENCODING, "identity");

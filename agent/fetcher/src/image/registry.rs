@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use images::{Digest, Image, Name, Registry};
+use reqwest::header::HeaderName;
 use serde_json::Value;
 
 use super::context::PullContext;
@@ -71,10 +72,17 @@ impl Repository {
         let version = name
             .digest()
             .map_or_else(|| name.tag().to_owned(), Digest::to_string);
+        let known = self.context.order.known.as_ref();
+        if let Some(known) = known.filter(|known| is_unchanged(endpoint, &version, known)) {
+            return Ok(Resolved {
+                image: known.clone(),
+                blobs: Vec::new(),
+            });
+        }
         let bytes = match read(endpoint, Document::Manifest, &version) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 let by_tag = resolve_by_tag(endpoint, name);
-                return by_tag.ok_or_else(|| explain_missing(endpoint, &version));
+                return by_tag.ok_or_else(|| explain_missing(endpoint, name, &version));
             }
             bytes => bytes?,
         };
@@ -83,6 +91,15 @@ impl Repository {
         }
         follow(endpoint, &bytes)
     }
+}
+
+/// Returns whether a tag still stands for an image. Docker Hub doesn't count such a request as a pull.
+fn is_unchanged(endpoint: &Endpoint, tag: &str, image: &images::Image) -> bool {
+    image.digest.as_ref().is_some_and(|digest| {
+        let response = endpoint.head(&format!("manifests/{tag}"), MEDIA_TYPES).ok();
+        let name = HeaderName::from_static("docker-content-digest");
+        response.and_then(|response| response.header(name)) == Some(digest.to_string())
+    })
 }
 
 /// Finds the image that a manifest or an index leads to.
@@ -112,7 +129,7 @@ fn read(endpoint: &Endpoint, document: Document, version: &str) -> io::Result<Ve
 }
 
 /// Finds out whether the repository or only a version of it is missing. Many registries answer the same for both.
-fn explain_missing(endpoint: &Endpoint, version: &str) -> io::Error {
+fn explain_missing(endpoint: &Endpoint, name: &Name, version: &str) -> io::Error {
     let (registry, path) = (&endpoint.location.registry, &endpoint.location.path);
     let what = if version.contains(':') {
         "digest"
@@ -133,5 +150,10 @@ fn explain_missing(endpoint: &Endpoint, version: &str) -> io::Error {
         }
         Err(_) => format!("has no '{path}' with the {what} '{version}': check both"),
     };
-    io::Error::other(format!("the registry {registry} {problem}"))
+    let advice = if name.unpinned().is_some() {
+        ". `mesos deploy --pull` gives a service or job the image that its tag has now"
+    } else {
+        ""
+    };
+    io::Error::other(format!("the registry {registry} {problem}{advice}"))
 }

@@ -12,7 +12,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::challenge::Challenge;
-use super::http::{Client, Request};
+use super::http::{Client, Part, Request};
 use super::login::Login;
 use super::{json, manifest, status};
 
@@ -99,7 +99,7 @@ impl Session {
         let response = client.send(&Request {
             url,
             accept: "application/json",
-            offset: 0,
+            part: Part::From(0),
             form: form.as_deref(),
             authorize: &|url| Ok(authorization.clone().filter(|_| url.origin() == origin)),
         })?;

@@ -2,25 +2,27 @@
 //!
 //! As dpkg does for configuration files, it compares three versions of each path: that of the last upload, which a
 //! manifest in the volume lists, that of the new upload, and the present one. A path that is equal in both uploads is
-//! never touched. Unless the upload [replaces](Kept::replaces) them, files that it lacks or that a container has changed
-//! are left, and stay in the manifest as they were. The manifest names the other paths before they change, so the next launch ends an update that broke off.
+//! never touched. If the upload lacks a file or changes one that a container has changed too, none of its changes are
+//! applied, unless it [replaces](Kept::replaces) files. The manifest names the paths before they change, so the next
+//! launch ends an update that broke off.
 
+mod conflicts;
 mod manifest;
 #[cfg(test)]
 mod tests;
 mod tree;
 
-use std::collections::BTreeSet;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use extensions::image_settings::{LEFT_FILES, LeftCause, LeftFiles};
+use extensions::image_settings::{LEFT_FILES, LeftFiles};
 use rustix::fs::{FileType, Mode, OFlags, fstat, openat, syncfs};
 
+pub use self::conflicts::{compare_upload, list_upload};
 use self::manifest::{Content, Manifest, Stored, Version, Versions};
 use self::tree::Tree;
 use super::Place;
-use super::volume::{Owner, Writer, is_empty, open_folder};
+use super::volume::{Owner, Writer, open_folder};
 use crate::info::Kept;
 
 /// The owner of the files if neither the container nor its image names one: the first user of a Linux laptop. Many
@@ -48,8 +50,6 @@ enum Action {
     Remove,
     /// The upload no longer has it, but a container has changed it.
     Retain,
-    /// The content stays, until an upload replaces it on purpose.
-    Withhold(LeftCause),
 }
 
 /// Decides about a path. `pending` is the content that an interrupted update was about to give it.
@@ -88,12 +88,16 @@ pub(super) fn keep(
         update,
         notes: Vec::new(),
         further_notes: 0,
-        left: LeftFiles::default(),
     };
-    merge.run(volume)?;
-    if !merge.left.paths.is_empty() {
+    if let Some(left) = merge.run(volume)? {
+        let target = update.files.target.display();
+        for (path, cause) in &left.paths {
+            merge.note(format!(
+                "{target} has got none of the deployment's changes, because of {path:?}: {cause}"
+            ));
+        }
         // The task's log names them too, so a full disk must not keep the task from starting.
-        let _ = update.writer.act(|| report(sandbox, &merge.left));
+        let _ = update.writer.act(|| report(sandbox, &left));
     }
     // The copy only takes space, and ends with the sandbox anyway.
     let _ = update.writer.act(|| merge.upload.remove_all());
@@ -127,40 +131,47 @@ struct Merge<'a> {
     update: &'a Update<'a>,
     notes: Vec<String>,
     further_notes: usize,
-    left: LeftFiles,
 }
 
 impl Merge<'_> {
-    fn run(&mut self, volume: &Place) -> io::Result<()> {
-        let (upload, writer) = (&self.update.files.upload, self.update.writer);
+    /// Applies all of the upload's changes, or else returns the files that stand in the way.
+    fn run(&mut self, volume: &Place) -> io::Result<Option<LeftFiles>> {
+        let Update { files, writer, .. } = *self.update;
         let file = manifest::File::new(&volume.0, self.update.subpath);
         let stored = if self.volume.exists()? {
             file.read()?
         } else {
             Stored::Missing
         };
-        if matches!(&stored, Stored::Valid(it) if it.upload.as_ref() == Some(upload)) {
-            return Ok(());
+        if matches!(&stored, Stored::Valid(it) if it.upload.as_ref() == Some(&files.upload)) {
+            return Ok(None);
         }
         let new = writer.act(|| self.upload.list())?;
         let top = *new.get(Path::new("")).ok_or(io::ErrorKind::NotFound)?;
         self.volume.adopt(top, self.owner)?;
         // An empty folder stays empty, as `initdb` demands.
-        let is_empty = new.len() == 1 && top.content == Content::Folder;
-        let needs_manifest = !is_empty || !matches!(stored, Stored::Missing);
-        let mut last = match stored {
-            Stored::Valid(manifest) => manifest,
-            Stored::Missing => match writer.act(|| self.take_over(&new))? {
-                Some(manifest) => manifest,
-                // Without a manifest, the data stays safe from later uploads, too.
-                None => return Ok(()),
-            },
-            Stored::Damaged => self.start_again(&new),
+        let needs_manifest =
+            !conflicts::is_empty_folder(&new) || !matches!(stored, Stored::Missing);
+        let stored = match stored {
+            Stored::Valid(manifest) => Some(manifest),
+            Stored::Missing => None,
+            Stored::Damaged => Some(self.start_again(&new)),
+        };
+        let image = self.image.as_ref();
+        let mut last = match writer.act(|| {
+            conflicts::check(
+                &self.volume,
+                image,
+                stored,
+                &new,
+                (&files.target, files.replaces),
+            )
+        })? {
+            Ok(last) => last,
+            Err(left) => return Ok(Some(left)),
         };
         let interrupted = last.pending.clone();
-        let paths = last.entries.keys().chain(new.keys());
-        let differing = paths.filter(|it| last.entries.get(*it) != new.get(*it));
-        let changed: BTreeSet<_> = differing.chain(interrupted.keys()).cloned().collect();
+        let changed = last.changed_by(&new);
         last.announce(&changed, &new);
         if needs_manifest {
             file.write(&last)?;
@@ -168,51 +179,20 @@ impl Merge<'_> {
         last.pending = interrupted;
         // A folder is emptied before it is removed or replaced, and created before its content.
         let (written, removed): (Vec<_>, _) = changed.iter().partition(|it| new.contains_key(*it));
-        let mut next = Manifest::complete(upload, new.clone());
         for path in removed.into_iter().rev().chain(written) {
             let applied = writer.act(|| self.apply(path, &last, Version::of(&new, path)));
             let place = || self.place(path).display().to_string();
-            let action =
-                applied.map_err(|error| io::Error::other(format!("'{}': {error}", place())))?;
-            if let Action::Withhold(_) = action {
-                next.withhold(path, &last);
+            applied.map_err(|error| io::Error::other(format!("'{}': {error}", place())))?;
+        }
+        if needs_manifest {
+            syncfs(open_folder(&volume.0, c".")?)?;
+            if conflicts::is_empty_folder(&new) {
+                file.remove()?;
+            } else {
+                file.write(&Manifest::complete(&files.upload, new))?;
             }
         }
-        if !needs_manifest {
-            return Ok(());
-        }
-        syncfs(open_folder(&volume.0, c".")?)?;
-        if is_empty && next.upload.is_some() {
-            return file.remove();
-        }
-        file.write(&next)
-    }
-
-    /// Lists the entries that a first upload replaces: empty ones, and the image's files. Returns `None` if it would
-    /// replace a container's data. Then none of it is applied, since that could mix the files of two databases.
-    fn take_over(&mut self, new: &Versions) -> io::Result<Option<Manifest>> {
-        let mut manifest = Manifest::default();
-        for (path, wanted) in new {
-            let present = self.volume.version(path)?;
-            let of_image = || Some(self.image.as_ref()?.version(path).ok()?.content);
-            let is_data = match present.content {
-                Content::Absent => continue,
-                same if same == wanted.content => continue,
-                Content::Folder => !is_empty(&self.volume.open(path)?)?,
-                Content::Other => true,
-                other => other != Content::empty_file() && Some(other) != of_image(),
-            };
-            if is_data {
-                let (target, place) = (self.update.files.target.display(), self.place(path));
-                self.note(format!(
-                    "The deployment's files were not put into {target}, because they would replace {place:?}, which no deployment \
-                     has put there. To get them, delete it in the volume and restart"
-                ));
-                return Ok(None);
-            }
-            manifest.entries.insert(path.clone(), present);
-        }
-        Ok(Some(manifest))
+        Ok(None)
     }
 
     /// Takes the new upload as applied, so that no file is overwritten. Without the last upload, newer data can't be told
@@ -225,7 +205,7 @@ impl Merge<'_> {
         Manifest::complete(&self.update.files.upload, new.clone())
     }
 
-    fn apply(&mut self, path: &Path, last: &Manifest, new: Version) -> io::Result<Action> {
+    fn apply(&mut self, path: &Path, last: &Manifest, new: Version) -> io::Result<()> {
         let (before, pending) = (Version::of(&last.entries, path), last.pending.get(path));
         if pending.is_some() {
             self.volume.remove_leftover(path)?;
@@ -242,11 +222,10 @@ impl Merge<'_> {
             new.content,
             present.content,
         );
-        let action = self.spare(path, action, present.content)?;
         let place = self.place(path);
         match action {
-            Action::Withhold(LeftCause::Removed) if present.content == Content::Folder => {}
-            Action::Withhold(cause) => self.name_left(&place, cause),
+            // Only a folder gets here, and it may have a container's files.
+            Action::Remove | Action::Retain if !self.update.files.replaces => {}
             Action::Leave if is_like(before) && is_like(present) && !keeps_mode => {
                 self.volume.set_mode(path, mode)?;
             }
@@ -265,43 +244,7 @@ impl Merge<'_> {
                 }
             }
         }
-        Ok(action)
-    }
-
-    /// Withholds an action that would take something out of the volume, unless the upload may do that.
-    fn spare(&self, path: &Path, action: Action, present: Content) -> io::Result<Action> {
-        Ok(match action {
-            _ if self.update.files.replaces => action,
-            Action::Remove | Action::Retain => Action::Withhold(LeftCause::Removed),
-            Action::SaveAndReplace => Action::Withhold(LeftCause::Changed),
-            Action::Replace if self.is_in_way(path, present)? => {
-                Action::Withhold(LeftCause::Changed)
-            }
-            Action::Leave | Action::Replace | Action::Withhold(_) => action,
-        })
-    }
-
-    /// Returns whether a path is a folder with content, or lies below something that is no folder.
-    fn is_in_way(&self, path: &Path, present: Content) -> io::Result<bool> {
-        if present == Content::Folder {
-            return Ok(!is_empty(&self.volume.open(path)?)?);
-        }
-        for above in path.ancestors().skip(1) {
-            match self.volume.version(above)?.content {
-                Content::Absent => {}
-                found => return Ok(found != Content::Folder),
-            }
-        }
-        Ok(false)
-    }
-
-    fn name_left(&mut self, place: &Path, cause: LeftCause) {
-        if self.left.paths.len() < MAX_NOTES {
-            self.left.paths.push((place.display().to_string(), cause));
-        } else {
-            self.left.further += 1;
-        }
-        self.note(format!("{place:?} stays as it is: {cause}"));
+        Ok(())
     }
 
     /// Returns the path in the container of a path in the upload.

@@ -15,6 +15,7 @@ use images::Config;
 use launch::{Credentials, Root, Volume};
 use messages::v1::linux_info::IpcMode;
 use messages::v1::{self, volume::Mode};
+use model::image_rules::ImageRules;
 
 use super::{Pipeline, earlier};
 use crate::container::{Container, Kind};
@@ -108,6 +109,7 @@ impl Pipeline {
             return self.switch_session_user();
         };
         self.check_user_of_parent()?;
+        self.add_session_entrypoint()?;
         self.switch_session_user()?;
         let sandbox = inside.sandbox.display().to_string();
         self.config
@@ -117,6 +119,24 @@ impl Pipeline {
         let record = &self.container.record;
         record.change(|record| record.images.inside = Some(inside))?;
         self.set_command()
+    }
+
+    /// Puts the entry point of the parent's image before the command of a session that asks for it.
+    fn add_session_entrypoint(&mut self) -> Result<(), LaunchError> {
+        let parent = self.parent_in_image();
+        let image = parent.and_then(|(parent, _)| self.shared.provisioner.last_image(&parent.id));
+        if let Some(image) = image
+            && self.container.kind == Kind::Session
+            && extensions::session::uses_entrypoint(&self.config.command)
+        {
+            self.config.command.value = None;
+            command::complete(
+                &mut self.config.command,
+                &image.image().config,
+                ImageRules::Docker,
+            )?;
+        }
+        Ok(())
     }
 
     /// Refuses root below a parent that runs as the user of its image. The agent takes such a parent for root, since
@@ -154,6 +174,15 @@ impl Pipeline {
             let _ = log.write_all(format!("Pulling {name}: {progress}\n").as_bytes());
         };
         let provisioner = &self.shared.provisioner;
+        if self.config.looks_up_image
+            && let Some(error) = provisioner.look_up(image).await
+        {
+            let mut log = &earlier(self.output.as_ref())?.stderr;
+            let _ = writeln!(
+                log,
+                "warning: using the image that this agent has stored: {error}"
+            );
+        }
         Ok(provisioner
             .provision(&self.container, image, lasting, report)
             .await?)
@@ -171,7 +200,8 @@ impl Pipeline {
         let launcher_dir = &shared.fetcher.launcher_dir;
         let signal = self.follows_docker().then(|| self.stop_signal(&settings));
         let (config, signal) = (&mut self.config, signal.transpose()?);
-        let mounts = executor::move_into_image(config, launcher_dir, provider, &settings, signal)?;
+        let image = (&settings, provisioned.lease.image().digest.as_ref());
+        let mounts = executor::move_into_image(config, launcher_dir, provider, image, signal)?;
         self.info.volumes.extend(mounts);
         let mut environment = vec![("HOME".to_owned(), user.home)];
         environment.extend(command::variables(&settings));

@@ -104,6 +104,7 @@ fn the_fetcher_ends_with_its_agent() {
         source: bench.options.source.clone(),
         registries: bench.options.registries.clone(),
         stored: None,
+        known: None,
         docker_config: None,
         secret: None,
         stall_timeout: Duration::ZERO,

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! mesos-kept 1
-//! upload ID                    only when the update is complete, and has left no file
+//! upload ID                    only when the update is complete
 //! entry MODE CONTENT PATH
 //! pending 0 CONTENT PATH       only during an update
 //! ```
@@ -63,7 +63,7 @@ pub(super) type Versions = BTreeMap<PathBuf, Version>;
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Manifest {
-    /// The ID of the upload, unless an update is under way or has left files.
+    /// The ID of the upload, unless an update is under way.
     pub(super) upload: Option<String>,
     /// The entries of the last upload that was applied to its end.
     pub(super) entries: Versions,
@@ -173,16 +173,14 @@ impl Manifest {
         }
     }
 
-    /// Records that a path is still as the `last` upload has left it, so that each later update looks at it.
-    pub(super) fn withhold(&mut self, path: &Path, last: &Self) {
-        self.upload = None;
-        match last.entries.get(path) {
-            Some(version) => self.entries.insert(path.to_owned(), *version),
-            None => self.entries.remove(path),
-        };
+    /// Returns the paths that a `new` upload changes, and those of an update that broke off.
+    pub(super) fn changed_by(&self, new: &Versions) -> BTreeSet<PathBuf> {
+        let paths = self.entries.keys().chain(new.keys());
+        let differing = paths.filter(|path| self.entries.get(*path) != new.get(*path));
+        differing.chain(self.pending.keys()).cloned().collect()
     }
 
-    fn encode(&self) -> Vec<u8> {
+    pub(super) fn encode(&self) -> Vec<u8> {
         let mut start = format!("{HEADER}{FORMAT}\0");
         if let Some(upload) = &self.upload {
             // Writing to a text can't fail.
@@ -199,6 +197,24 @@ impl Manifest {
             bytes.push(0);
         }
         bytes
+    }
+
+    /// Parses a manifest. Fails if a later release has written it.
+    pub(super) fn parse(bytes: &[u8]) -> io::Result<Stored> {
+        let whole = bytes
+            .strip_suffix(&[0])
+            .filter(|_| bytes.len() <= MAX_BYTES);
+        let mut records = whole.unwrap_or_default().split(|byte| *byte == 0);
+        let header = records
+            .next()
+            .and_then(|record| str::from_utf8(record).ok());
+        match header.and_then(|text| text.strip_prefix(HEADER)?.parse::<u32>().ok()) {
+            Some(FORMAT) => Ok(Self::decode(records).map_or(Stored::Damaged, Stored::Valid)),
+            Some(format) if format > FORMAT => Err(io::Error::other(format!(
+                "has format {format}, and this release reads format {FORMAT}: upgrade this agent"
+            ))),
+            _ => Ok(Stored::Damaged),
+        }
     }
 
     /// Parses the records that follow the header.
@@ -246,19 +262,8 @@ impl<'a> File<'a> {
             let file = fs::File::open(path_of(&entry))?;
             file.take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes)?;
         }
-        let whole = bytes
-            .strip_suffix(&[0])
-            .filter(|_| bytes.len() <= MAX_BYTES);
-        let mut records = whole.unwrap_or_default().split(|byte| *byte == 0);
-        let header = records.next().and_then(|it| str::from_utf8(it).ok());
-        match header.and_then(|it| it.strip_prefix(HEADER)?.parse::<u32>().ok()) {
-            Some(FORMAT) => Ok(Manifest::decode(records).map_or(Stored::Damaged, Stored::Valid)),
-            Some(format) if format > FORMAT => Err(io::Error::other(format!(
-                "'{}' in the volume has format {format}, and this release reads format {FORMAT}: upgrade this agent",
-                self.name
-            ))),
-            _ => Ok(Stored::Damaged),
-        }
+        let parsed = Manifest::parse(&bytes);
+        parsed.map_err(|error| io::Error::other(format!("'{}' in the volume {error}", self.name)))
     }
 
     /// Replaces the manifest, and waits until the disk has it.

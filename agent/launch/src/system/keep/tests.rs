@@ -1,6 +1,8 @@
+use std::collections::BTreeSet;
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 
+use extensions::image_settings::{LeftCause, ListedUpload};
 use tempfile::TempDir;
 
 use super::*;
@@ -165,19 +167,17 @@ fn each_side_keeps_its_changes_and_a_conflict_loses_nothing() {
 }
 
 #[test]
-fn by_default_no_file_is_removed_and_no_change_of_a_container_is_replaced() {
+fn by_default_an_upload_that_would_take_something_out_changes_nothing() {
     let mut fixture = Fixture::new("");
     fixture.replaces = false;
     fixture.start("both=1 folder/a=1 gone/a=1 own=1 to-file/a=1");
     fs::remove_dir_all(fixture.path("folder")).unwrap();
     fixture.write("both=task folder>../outside new=task");
+    let before = fixture.content();
     let next = "both=2 folder/a=2 new=2 own=2 to-file=2";
     for _ in 0..2 {
         assert_eq!(fixture.start(next).len(), 6);
-        assert_eq!(
-            fixture.content(),
-            "both=task folder>../outside gone/ gone/a=1 new=task own=2 to-file/ to-file/a=1"
-        );
+        assert_eq!(fixture.content(), before);
     }
     fixture.replaces = true;
     fixture.start(next);
@@ -188,11 +188,33 @@ fn by_default_no_file_is_removed_and_no_change_of_a_container_is_replaced() {
 }
 
 #[test]
-fn an_empty_upload_leaves_the_files_of_the_one_before() {
+fn a_dry_run_names_the_same_files_and_changes_none() {
     let mut fixture = Fixture::new("");
     fixture.replaces = false;
+    fixture.start("base=1 wal=1");
+    fixture.write("wal=task");
+    let compare = |entries: &str| {
+        let folder = tempfile::tempdir().unwrap();
+        create(folder.path(), entries);
+        let upload = ListedUpload {
+            list: list_upload(folder.path()).unwrap(),
+            subpath: PathBuf::new(),
+            target: "/app".into(),
+            replaces: false,
+        };
+        compare_upload(&fixture.path(""), &upload).unwrap()
+    };
+    assert!(compare("base=2 wal=1").is_none());
+    let left = compare("base=2 wal=2").unwrap();
+    assert_eq!(left.paths, [("/app/wal".to_owned(), LeftCause::Changed)]);
+    assert_eq!(fixture.content(), "base=1 wal=task");
+}
+
+#[test]
+fn an_empty_upload_leaves_the_files_of_the_one_before() {
+    let fixture = Fixture::new("");
     fixture.start("photo=1");
-    assert!(fixture.start("./")[0].contains("\"/app/photo\" stays"));
+    assert!(fixture.start("./")[0].contains("/app/photo"));
     assert!(fixture.start("photo=2").is_empty());
     assert_eq!(fixture.content(), "photo=2");
 }
@@ -202,7 +224,7 @@ fn without_a_manifest_no_upload_replaces_a_containers_data() {
     let fixture = Fixture::new("");
     fixture.write("data=live log=live");
     for upload in ["a=1 data=1", "a=2 data=2"] {
-        assert!(fixture.start(upload)[0].contains("would replace \"/app/data\""));
+        assert!(fixture.start(upload)[0].contains("/app/data"));
         assert_eq!(fixture.content(), "data=live log=live");
     }
     fs::remove_file(fixture.path("data")).unwrap();
@@ -318,11 +340,8 @@ fn a_mode_changes_only_with_the_uploads_mode() {
 #[test]
 fn an_empty_folder_stays_empty() {
     let fixture = Fixture::new("");
-    for entries in ["./", "a=1", "./"] {
-        fixture.start(entries);
-        let count = fixture.path("").read_dir().unwrap().count();
-        assert_eq!(count == 0, entries == "./");
-    }
+    fixture.start("./");
+    assert_eq!(fixture.path("").read_dir().unwrap().count(), 0);
 }
 
 #[test]

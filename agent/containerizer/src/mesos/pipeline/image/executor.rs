@@ -8,7 +8,8 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
-use images::Config;
+use extensions::declarations;
+use images::{Config, Digest};
 use launch::Volume;
 use messages::json;
 use messages::v1::{CommandInfo, Labels};
@@ -32,7 +33,7 @@ pub(super) fn move_into_image(
     config: &mut ContainerConfig,
     launcher_dir: &Path,
     provider: &Provider,
-    image: &Config,
+    (image, digest): (&Config, Option<&Digest>),
     stop_signal: Option<i32>,
 ) -> Result<Vec<Volume>, ImageError> {
     let mut mounts = Vec::new();
@@ -76,14 +77,17 @@ pub(super) fn move_into_image(
         }
         own.arguments
             .extend(stop_signal.map(|number| format!("--stop_signal={number}")));
-        own.arguments.extend(status_labels(image, config.rules));
+        let digest = digest.filter(|_| config.looks_up_image);
+        own.arguments
+            .extend(status_labels(image, digest, config.rules));
     }
     Ok(mounts)
 }
 
-/// Returns the flag by which the command executor reports an image's `VOLUME` and `EXPOSE`.
-fn status_labels(image: &Config, rules: ImageRules) -> Option<String> {
-    let labels = extensions::declarations::labels(&image.volumes, &image.exposed_ports);
+/// Returns the flag by which the command executor reports an image's `VOLUME`, `EXPOSE` and digest.
+fn status_labels(image: &Config, digest: Option<&Digest>, rules: ImageRules) -> Option<String> {
+    let mut labels = declarations::labels(&image.volumes, &image.exposed_ports);
+    labels.extend(digest.map(|digest| declarations::digest_label(digest.to_string())));
     if rules != ImageRules::Docker || labels.is_empty() {
         return None;
     }
