@@ -2,7 +2,7 @@
 
 use messages::v1::{self, Attribute, DomainInfo, Task};
 use model::Resources;
-use model::concealed::{self, Setting};
+use model::concealed;
 
 use crate::ResourceRow;
 use crate::format::amounts;
@@ -37,19 +37,15 @@ pub fn task(task: &Task) -> Vec<(String, String)> {
     let requested = resources.iter().map(|(name, it)| (name, it.to_f64()));
     let limits = task.limits.iter().filter(|(_, it)| it.value.is_finite());
     let limits = amounts(limits.map(|(name, it)| (name.as_str(), it.value)));
-    let shown = |setting: Setting, value: &str| match setting.is_concealed_in(task) {
-        true => "(hidden)".to_owned(),
-        false => value.to_owned(),
-    };
     let image = concealed::image(task).unwrap_or_default();
     let facts = [
-        ("Image", shown(Setting::Image, image)),
+        ("Image", image.to_owned()),
         ("Requested", amounts(requested)),
         ("Limits", limits),
         ("Ports", ports(task)),
         ("Addresses", addresses(task)),
         ("Health", health(task)),
-        ("User", shown(Setting::User, task.user())),
+        ("User", task.user().to_owned()),
     ];
     let known = facts.into_iter();
     let known = known.filter(|(_, value)| !value.is_empty() && value != "-");

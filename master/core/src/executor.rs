@@ -6,6 +6,7 @@ use messages::{binary, v1};
 use model::Resources;
 use model::ids::{AgentId, ExecutorId};
 use model::validation::executor::RunningExecutor;
+use model::values::Values as _;
 
 use crate::limits::RECORD_BYTES;
 
@@ -35,6 +36,13 @@ impl Executor {
             info: Arc::new(info),
             resources,
         }
+    }
+
+    /// Returns it for a client that may not read its values.
+    pub(crate) fn without_values(&self) -> Arc<Self> {
+        let mut shown = self.clone();
+        Arc::make_mut(&mut shown.info).hide_values();
+        Arc::new(shown)
     }
 
     /// Returns the approximate memory of the record.

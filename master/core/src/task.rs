@@ -14,6 +14,7 @@ use model::Resources;
 use model::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
 use model::secrets::Secrets as _;
 use model::task_state::TaskStateExt as _;
+use model::values::Values as _;
 use uuid::Uuid;
 
 use self::preemption::Preempted;
@@ -128,6 +129,26 @@ impl SharedDetails {
 }
 
 impl Task {
+    /// Returns whether [`Self::without_values`] would hide anything.
+    pub(crate) fn has_values(&self) -> bool {
+        let docker = self
+            .details
+            .container
+            .as_ref()
+            .and_then(|own| own.docker.as_ref());
+        (self.details.health_check.as_ref()).is_some_and(|check| check.command.is_some())
+            || docker.is_some_and(|docker| !docker.parameters.is_empty())
+    }
+
+    /// Returns it for a client that may not read its values. The command line has a right of its own.
+    pub(crate) fn without_values(&self) -> Arc<Self> {
+        let mut shown = self.clone();
+        let details = Arc::make_mut(&mut shown.details);
+        details.container.hide_values();
+        details.health_check.hide_values();
+        Arc::new(shown)
+    }
+
     /// Creates the record of a task that is about to be sent to its agent.
     pub(crate) fn launched(
         info: &v1::TaskInfo,

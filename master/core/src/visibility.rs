@@ -7,7 +7,7 @@ use messages::v1::{CommandInfo, FrameworkInfo};
 use model::acls::{Acls, Action, Owner};
 use model::operation::Conversion;
 use model::resources::Resource;
-use model::{Resources, Role};
+use model::{ExecutorId, Resources, Role};
 
 use crate::executor::Executor;
 use crate::frameworks::Framework;
@@ -44,17 +44,8 @@ impl Viewer<'_> {
         self.may_see(Action::ViewTasks, task.owner(framework))
     }
 
-    /// The default executor has no command, and runs as `of_tasks`.
-    fn sees_executor(
-        self,
-        executor: &Executor,
-        of_tasks: Option<&String>,
-        framework: &FrameworkInfo,
-    ) -> bool {
-        let command = executor.info().command.as_ref();
-        let user = command.map_or(of_tasks, |it: &CommandInfo| it.user.as_ref());
-        let owner = Owner::of(user.unwrap_or(&framework.user), &executor.info().resources);
-        self.may_see(Action::ViewExecutors, owner)
+    pub(crate) fn reads_values(self, owner: Owner<'_>) -> bool {
+        self.acls.authorize_values(self.principal, owner).is_ok()
     }
 
     pub(crate) fn sees_role(self, role: &Role) -> bool {
@@ -87,6 +78,7 @@ impl Viewer<'_> {
         ];
         let mut kinds = kinds.into_iter();
         kinds.all(|kind| self.acls.allows_all(self.principal, kind))
+            && self.acls.shows_all_values(self.principal)
     }
 
     /// Returns the visible part of a framework.
@@ -100,7 +92,11 @@ impl Viewer<'_> {
         let (users, mut visible) = (BTreeMap::from_iter(users), Framework::clone(framework));
         visible.retain(
             |task| self.sees_task(task, info),
-            |executor| self.sees_executor(executor, users.get(executor.id()).copied(), info),
+            |executor| self.may_see(Action::ViewExecutors, executor.owner(&users, info)),
+        );
+        visible.hide_values(
+            |task| task.has_values() && !self.reads_values(task.owner(info)),
+            |executor| !self.reads_values(executor.owner(&users, info)),
         );
         Some(Arc::new(visible))
     }
@@ -141,6 +137,20 @@ impl Task {
                 .find_map(Resource::allocation)
                 .map(Role::as_str),
         }
+    }
+}
+
+impl Executor {
+    /// Returns its owner. The default executor has no command, and runs as the user of its tasks.
+    fn owner<'a>(
+        &'a self,
+        users_of_tasks: &BTreeMap<&ExecutorId, &'a String>,
+        framework: &'a FrameworkInfo,
+    ) -> Owner<'a> {
+        let of_tasks = users_of_tasks.get(self.id()).copied();
+        let command = self.info().command.as_ref();
+        let user = command.map_or(of_tasks, |command: &CommandInfo| command.user.as_ref());
+        Owner::of(user.unwrap_or(&framework.user), &self.info().resources)
     }
 }
 

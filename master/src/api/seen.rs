@@ -9,7 +9,6 @@ use master_core::frameworks::Framework;
 use master_core::{Snapshot, Task};
 use messages::v1::{TaskState, TaskStatus};
 use model::acls::{Action, Unauthorized};
-use model::concealed;
 use model::ids::{AgentId, FrameworkId, TaskId};
 use model::usage::{Amounts, Sample, TaskReport};
 use runtime::http::{Request, Response};
@@ -187,7 +186,10 @@ impl<'a> SeenTask<'a> {
                           with --authenticate_http_readonly.\n";
             return Err(Response::text(403, reason).into());
         }
-        let authorized = self.authorize(Action::AccessSandboxes);
+        let owner = self.task.owner(self.framework.info());
+        let values =
+            (self.seen.snapshot.acls).authorize_values(self.seen.principal.as_deref(), owner);
+        let authorized = self.authorize(Action::AccessSandboxes).and(values);
         authorized.map_err(|error| refusal(&error).into())
     }
 
@@ -227,12 +229,7 @@ impl ListedTask for SeenTask<'_> {
     }
 
     fn status(&self) -> Option<TaskStatus> {
-        let status = self.task.last_status()?;
-        // Converting each task of a table would take too long.
-        Some(match concealed::is_launch_error(&status) {
-            true => concealed::shown_status(&self.task.to_proto(), &status),
-            false => status,
-        })
+        self.task.last_status()
     }
 
     fn changed(&self) -> Option<f64> {

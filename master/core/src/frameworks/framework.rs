@@ -560,6 +560,41 @@ impl Framework {
         self.executors = executors.filter(|(_, it)| keeps_executor(it)).collect();
     }
 
+    /// Takes the values out of the selected tasks and executors.
+    pub(crate) fn hide_values(
+        &mut self,
+        selects_task: impl Fn(&Task) -> bool,
+        selects_executor: impl Fn(&Executor) -> bool,
+    ) {
+        let whole = self.clone();
+        for task in whole.tasks.values().filter(|task| selects_task(task)) {
+            self.tasks.insert(task.id().clone(), task.without_values());
+        }
+        for task in whole
+            .unreachable_tasks
+            .values()
+            .filter(|task| selects_task(task))
+        {
+            self.unreachable_tasks
+                .insert(task.id().clone(), task.without_values());
+        }
+        for task in self
+            .completed_tasks
+            .iter_mut()
+            .filter(|task| selects_task(task))
+        {
+            *task = task.without_values();
+        }
+        for (key, executor) in whole
+            .executors
+            .iter()
+            .filter(|(_, it)| selects_executor(it))
+        {
+            self.executors
+                .insert(key.clone(), executor.without_values());
+        }
+    }
+
     fn appear(&mut self, agent: &AgentId) {
         increment(&mut self.presence, agent);
     }

@@ -10,6 +10,7 @@ use messages::v1::task_status::{Reason, Source};
 use model::Resources;
 use model::ids::{AgentId, ExecutorId, FrameworkId, OfferId, TaskId};
 use model::task_state::TaskStateExt as _;
+use model::values::Values as _;
 use runtime_core::Time;
 
 use crate::allocator::messages::RecoverResources;
@@ -100,12 +101,31 @@ impl Master {
         &self,
         turn: &mut Turn<'_, '_>,
         task: &Task,
-        make: impl FnOnce() -> v1::master::Event,
+        make: impl Fn() -> v1::master::Event,
     ) {
-        if let Some(framework) = self.frameworks.get(task.framework()) {
-            let info = framework.info();
-            let may_see = |principal: Option<&str>| self.viewer(principal).sees_task(task, info);
-            self.operators.tell_those(turn, may_see, make);
+        let Some(info) = self.frameworks.get(task.framework()).map(|own| own.info()) else {
+            return;
+        };
+        for reads_values in [true, false] {
+            let may_see = |principal: Option<&str>| {
+                let viewer = self.viewer(principal);
+                viewer.sees_task(task, info)
+                    && viewer.reads_values(task.owner(info)) == reads_values
+            };
+            self.operators.tell_those(turn, may_see, || {
+                let mut event = make();
+                if !reads_values {
+                    event
+                        .task_added
+                        .iter_mut()
+                        .for_each(|added| added.task.hide_values());
+                    event
+                        .task_updated
+                        .iter_mut()
+                        .for_each(|updated| updated.status.hide_values());
+                }
+                event
+            });
         }
     }
 

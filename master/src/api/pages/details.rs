@@ -7,7 +7,7 @@ use master_core::agents::Agent;
 use master_core::frameworks::Framework;
 use messages::v1::TaskState;
 use model::acls::Action;
-use model::concealed::{self, Setting};
+use model::concealed::Setting;
 use model::ids::{FrameworkId, TaskId};
 use model::task_state::TaskStateExt as _;
 use model::usage::History;
@@ -137,7 +137,7 @@ pub(super) fn task(visit: &Visit<'_>) -> Option<String> {
     let command = command.filter(|_| !Setting::Command.is_concealed_in(&proto));
     let history = proto.statuses.iter().map(|status| HistoryEntry {
         time: status.timestamp.unwrap_or(visit.now),
-        text: task_reason::describe(&concealed::shown_status(&proto, status)),
+        text: task_reason::describe(status),
     });
     let instance = task.instance_name();
     let view = TaskView {
