@@ -47,6 +47,13 @@ impl Room {
         }
     }
 
+    /// Leaves out the reservations with labels, which other frameworks of the role keep for their own tasks.
+    #[must_use]
+    pub fn without_labelled_reservations(mut self) -> Self {
+        self.left = (self.left).filter(|resource| !resource.has_reservation_labels());
+        self
+    }
+
     /// Notes the framework's [turn](model::claims::ClaimReport::turn), before any task is placed.
     #[must_use]
     pub fn with_turn(mut self, turn: Option<f64>) -> Self {
@@ -155,6 +162,34 @@ mod tests {
             }
             assert_eq!((tasks, room.is_turn_over()), expected);
         }
+    }
+
+    #[test]
+    fn a_reservation_with_labels_can_be_left_to_its_framework() {
+        let role = Role::parse("ads").unwrap();
+        let label = messages::v1::Label {
+            key: "marathon_task_id".to_owned(),
+            value: None,
+        };
+        let reservation = Reservation {
+            kind: model::resources::ReservationKind::Dynamic,
+            labels: Some(messages::v1::Labels {
+                labels: vec![label],
+            }),
+            ..Reservation::new_static(role.clone())
+        };
+        let plain = Resources::parse("cpus(ads):1;cpus:1", &Role::any()).unwrap();
+        let all = Resources::parse("cpus:2", &Role::any())
+            .unwrap()
+            .push_reservation(&reservation)
+            + &plain;
+        let offer = Offer {
+            resources: all.to_proto(),
+            ..Offer::default()
+        };
+        let room = Room::of(&offer, &role);
+        assert_eq!(*room.left(), all);
+        assert_eq!(*room.without_labelled_reservations().left(), plain);
     }
 
     #[test]

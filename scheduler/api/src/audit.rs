@@ -114,6 +114,7 @@ fn describe(change: &Change) -> String {
         Change::Stop(name) => format!("stop {name}"),
         Change::Start(name) => format!("start {name}"),
         Change::PullImages => "look for newer images".to_owned(),
+        Change::PullTag(tag) => format!("look for a newer image {tag}"),
         Change::Rollback(name, _) | Change::Revert(name, _) => format!("roll back {name}"),
         Change::Remove(name) => format!("remove {name} and its volumes"),
         Change::Retire(name) => format!("remove {name}"),

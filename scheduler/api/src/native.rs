@@ -3,14 +3,14 @@
 use model::AgentId;
 use runtime::http::Response;
 use scheduler_core::request::{Adoption, Change, Expect, Request};
-use scheduler_core::spec::{Count, Service};
+use scheduler_core::spec::{Count, Kind, Service};
 use scheduler_core::state::{Outcome, Owner, State, VolumeName, Workload};
 use scheduler_core::{Name, Timestamp, Version, join_arguments};
 use scheduler_formats::status::{
     DeploymentStatus, Edit, Evacuation, InstanceAddresses, OneOff, Receipt, RunInputs, Status,
     VersionStatus, VolumeStatus,
 };
-use scheduler_formats::{Shown, similar_name};
+use scheduler_formats::{Definition, Shown, similar_name};
 use serde_json::json;
 
 use crate::call::{Call, Handled, name, ok, parameters};
@@ -29,6 +29,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         ("GET", ["addresses", path @ ..]) => ok(&InstanceAddresses::all(find(state, path)?, now)),
         ("GET", ["history", path @ ..]) => ok(&VersionStatus::all(find(state, path)?, state)),
         ("DELETE", ["groups", path @ ..]) => remove_group(call, &name(path)?),
+        ("POST", ["retire", path @ ..]) => retire(call, path),
         ("POST", ["restart-group", path @ ..]) => restart_group(call, &name(path)?),
         ("DELETE", ["workloads", path @ ..]) => change(Change::Remove(existing(state, path)?)),
         ("POST", ["scale", path @ ..]) => {
@@ -326,6 +327,22 @@ fn remove_group(call: &Call<'_>, group: &Name) -> Handled {
     change_group(call, group, changes)
 }
 
+/// Removes a service or job, or all those of a group, and leaves their volumes.
+fn retire(call: &Call<'_>, path: &[&str]) -> Handled {
+    let names = selected(call.state, path)?.into_iter();
+    let changes = names.map(|workload| Change::Retire(workload.name.clone()));
+    change_group(call, &name(path)?, changes.collect())
+}
+
+/// Returns the members of a group, or else the service or job of this name.
+fn selected<'a>(state: &'a State, path: &[&str]) -> Result<Vec<&'a Workload>, Error> {
+    if is_group(state, path) {
+        Ok(members(state, &name(path)?).collect())
+    } else {
+        Ok(vec![find(state, path)?])
+    }
+}
+
 fn restart_group(call: &Call<'_>, group: &Name) -> Handled {
     let services = call.state.services().filter(|it| it.name.is_within(group));
     change_group(
@@ -337,29 +354,33 @@ fn restart_group(call: &Call<'_>, group: &Name) -> Handled {
     )
 }
 
-/// Stops or starts a service, or all services of a group.
+/// Stops or starts a service or job, or all those of a group.
 fn switch(call: &Call<'_>, path: &[&str], change: fn(Name) -> Change) -> Handled {
-    let (state, group) = (call.state, name(path)?);
-    let names = match is_group(state, path) {
-        true => state
-            .services()
-            .map(|it| it.name.clone())
-            .filter(|it| it.is_within(&group))
-            .collect(),
-        false => vec![service(state, path)?],
-    };
-    let is_scaled_away = |change: &&Change| {
-        let service = |name| state.workload(name)?.spec().service();
-        matches!(change, Change::Start(name) if service(name).is_some_and(|it| it.count_when_started() == Count::Fixed(0)))
-    };
-    let changes: Vec<_> = names.into_iter().map(change).collect();
-    if let [only] = &changes[..]
-        && is_scaled_away(&only)
-    {
-        let message = format!("'{group}' is scaled to 0: `mesos scale` gives it instances");
-        return Err(Error::new(409, message));
+    let group = name(path)?;
+    let mut workloads = selected(call.state, path)?;
+    if is_group(call.state, path) {
+        workloads.retain(|member| member.spec().stops_with_group());
     }
-    change_group(call, &group, changes)
+    let changes: Vec<_> = workloads
+        .iter()
+        .map(|workload| change(workload.name.clone()))
+        .collect();
+    let refusal = match (&workloads[..], &changes[..]) {
+        ([only], [Change::Start(_)]) => match &only.spec().kind {
+            Kind::Service(service) if service.count_when_started() == Count::Fixed(0) => {
+                Some("is scaled to 0: `mesos scale` gives it instances")
+            }
+            Kind::Job(job) if job.disabled && !job.stopped => {
+                Some("is disabled by its definition: deploy it without `disabled`")
+            }
+            _ => None,
+        },
+        _ => None,
+    };
+    match refusal {
+        Some(reason) => Err(Error::new(409, format!("'{group}' {reason}"))),
+        None => change_group(call, &group, changes),
+    }
 }
 
 /// Defines the job in which `mesos exec --new` runs a command.
@@ -454,13 +475,20 @@ fn deploy(call: &Call<'_>) -> Handled {
     found
         .warnings
         .extend(found.replaced_users(&call.rights.default_user));
+    if call.flag("optionalNetworks", false)? {
+        found.leave_missing_networks(&call.backend.snapshot());
+    }
     let unknown = found.unknown_dependencies(call.state);
     let misplaced = found.misplaced_volumes(call.state);
     let mut outside = found.outside_networks(call.state);
     // Only a client that may join these networks gets the warnings.
     outside.extend(found.contested_names(&call.backend.snapshot()));
     let warnings = found.warnings.iter().chain(&unknown).chain(&misplaced);
-    let pulls = call.flag("pull", false)?;
+    let pull = call.pull(&found.changes(Expect::Anything))?;
+    let pulls = |definition: &Definition| match &pull {
+        Some(Change::PullTag(tag)) => definition.spec.task.image() == Some(tag),
+        other => other.is_some(),
+    };
     let endangered = found.endangered_data(call.state, pulls);
     let warnings = warnings
         .chain(&outside)
@@ -475,7 +503,7 @@ fn deploy(call: &Call<'_>) -> Handled {
             None => Some(it),
         });
         definition.spec.concealed = keys.map(str::to_owned).collect();
-        let edit = Edit::new(definition, call.state, pulls);
+        let edit = Edit::new(definition, call.state, pulls(definition));
         // The mark alone must not make a new version, which would run a job on deployment again.
         if let Some(present) = call.state.workload(&definition.name)
             && edit.differences.is_empty()

@@ -1,9 +1,10 @@
 //! Runs commands until they end, as many in parallel as the cluster has room for.
 //!
-//! This file decides what runs next and what an end costs. `agents` decides which agents are avoided, `job` has the
+//! This file decides what runs next and what an end costs. `agents` decides which agents are avoided, `image` keeps one image, `job` has the
 //! stored part of a command, `launch` makes its task, `list` sets the commands, and `report` tells the results.
 
 mod agents;
+mod image;
 mod job;
 mod launch;
 mod list;
@@ -14,12 +15,13 @@ mod throttle;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use messages::v1::{self, Label, Offer, TaskInfo};
+use messages::v1::{self, Label, Offer, TaskInfo, TaskStatus};
 use model::AgentId;
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 
 use self::agents::{Agents, Trust};
+pub use self::image::ImageLookup;
 pub(crate) use self::job::{Job, JobResult};
 pub use self::job::{MAX_CRASHES, MAX_REPEATS};
 use self::launch::Launch;
@@ -62,6 +64,9 @@ pub struct Commands {
     #[serde(default)]
     workdir: Option<String>,
     jobs: Vec<Job>,
+    /// The digest of `--image`.
+    #[serde(default, skip_serializing_if = "ImageLookup::is_pending")]
+    pub image: ImageLookup,
     /// The run of its job for which a detached batch of release 1.13 has last worked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     job_run: Option<u64>,
@@ -276,16 +281,33 @@ impl Commands {
     /// Returns the number of commands that may be launched now.
     pub(crate) fn wanted_count(&self, tasks: &Tasks) -> usize {
         let idle = self.jobs.len().saturating_sub(self.done + tasks.len());
-        let room = self
-            .at_most
-            .unwrap_or(usize::MAX)
-            .saturating_sub(tasks.len());
+        let most = if self.awaits_image() {
+            Some(1)
+        } else {
+            self.at_most
+        };
+        let room = most.unwrap_or(usize::MAX).saturating_sub(tasks.len());
         if self.stop().is_some() {
             0
         } else {
             let allowed = self.throttle.as_ref().map_or(usize::MAX, |it| it.allowed);
             idle.min(room).min(allowed)
         }
+    }
+
+    /// Returns whether the other commands wait for the digest of the first one's image.
+    fn awaits_image(&self) -> bool {
+        let has_tag = (self.settings().image.as_ref()).is_some_and(|name| !name.contains('@'));
+        has_tag && self.image.is_pending()
+    }
+
+    /// Learns from any status of one of its tasks. Returns whether that has changed what is stored.
+    pub fn task_updated(&mut self, status: &TaskStatus) -> bool {
+        let was_waiting = self.awaits_image();
+        if was_waiting {
+            self.image.record(status);
+        }
+        was_waiting && !self.awaits_image()
     }
 
     /// Iterates over those commands, the most urgent first.
@@ -344,7 +366,7 @@ impl Commands {
         if let Some(index) = self.index(&task.name)
             && let Some(job) = self.jobs.get(index)
         {
-            self.launch.complete(task, index + 1, job);
+            self.launch.complete(task, index + 1, job, &self.image);
         }
     }
 

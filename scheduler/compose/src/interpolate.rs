@@ -16,7 +16,8 @@ pub(crate) type Variables = BTreeMap<String, String>;
 #[derive(Debug, Default)]
 pub(crate) struct Interpolated {
     pub(crate) text: String,
-    pub(crate) inserted: Variables,
+    /// The names of the variables whose values it has got.
+    pub(crate) inserted: BTreeSet<String>,
     /// The variables without a value and without a default. They have become empty texts.
     pub(crate) unset: BTreeSet<String>,
 }
@@ -101,7 +102,7 @@ impl Interpolation<'_> {
         if let Some(value) = look_up(self.scopes, name) {
             self.report.spend(value.len())?;
             self.result.text.push_str(value);
-            self.result.inserted.insert(name.to_owned(), value.clone());
+            self.result.inserted.insert(name.to_owned());
         } else {
             self.result.unset.insert(name.to_owned());
         }

@@ -116,7 +116,11 @@ fn unused_settings(
         NAME_VARIABLE | "COMPOSE_PROFILES" => true,
         "COMPOSE_FILE" => options.paths.iter().any(|it| find::is_folder(it, files)),
         ENV_FILES_VARIABLE => options.environment.contains_key(name),
-        _ => root.place.inserted.iter().any(|it| it.0 == name),
+        _ => root
+            .place
+            .inserted
+            .iter()
+            .any(|inserted| **inserted == *name),
     };
     let set = variables
         .iter()

@@ -24,8 +24,8 @@ pub(crate) struct Place {
     pub(crate) file: Rc<File>,
     pub(crate) line: usize,
     pub(crate) key: Rc<str>,
-    /// The names and values of the variables that were put into it, or into the values below it.
-    pub(crate) inserted: Rc<[Rc<(String, String)>]>,
+    /// The names of the variables that were put into it, or into the values below it.
+    pub(crate) inserted: Rc<[Rc<str>]>,
 }
 
 impl fmt::Display for Place {

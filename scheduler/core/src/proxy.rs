@@ -36,6 +36,9 @@ pub const KEY_VARIABLE: &str = "MESOS_PROXY_KEY";
 /// The variable with the IP address of the proxy's agent.
 pub const IP_VARIABLE: &str = "MESOS_PROXY_IP";
 
+/// The variable with which the proxy also listens on IPv6.
+pub const IPV6_VARIABLE: &str = "MESOS_PROXY_IPV6";
+
 /// The ports on which only privileged processes may listen.
 pub(crate) const SYSTEM_PORTS: Range<u16> = 1..1024;
 
@@ -57,6 +60,8 @@ pub struct ProxyConfig {
     pub search_path: Option<String>,
     /// Whether the service ports of all services are published.
     pub serves_service_ports: bool,
+    /// Whether published ports also open on IPv6.
+    pub has_ipv6: bool,
     /// The proxy's Unix user, if it is not the scheduler's.
     pub user: Option<String>,
     /// Whether the proxy gets that user only when a port below 1024 is published, so that an upgrade restarts none.
@@ -135,6 +140,7 @@ impl Default for ProxyConfig {
             cpus: Resources::default().cpus,
             search_path: None,
             serves_service_ports: false,
+            has_ipv6: false,
             user: None,
             is_user_on_demand: false,
             reserved_ports: BTreeSet::new(),
@@ -146,8 +152,10 @@ impl ProxyConfig {
     /// Returns the ports that a definition publishes by itself, each with its key.
     pub(crate) fn numbers(&self, spec: &Spec) -> Vec<(PublishedPort, String)> {
         let mut numbers = Vec::new();
-        for (_, key, port) in spec.task.keyed_ports().filter(|it| !it.2.is_direct) {
-            numbers.extend(port.published().map(|it| (it, key.clone())));
+        for (_, key, port) in spec.task.keyed_ports() {
+            let is_direct = port.is_direct;
+            let published = port.published().filter(|_| !is_direct || self.has_ipv6);
+            numbers.extend(published.map(|own| (PublishedPort { is_direct, ..own }, key.clone())));
         }
         for (_, key, port) in spec.task.open_ports() {
             // A task that listens on its service port needs that number for itself.
@@ -167,7 +175,7 @@ impl Report {
     pub fn add_unsupported(&mut self, machine: &str) {
         for (port, list) in self.lists.iter().filter(|(port, _)| !port.is_plain()) {
             self.ports.insert(*port, None);
-            if !port.is_loopback || list.iter().any(|it| is_for_machine(it, machine)) {
+            if !port.is_local() || list.iter().any(|it| is_for_machine(it, machine)) {
                 self.unsupported.insert(*port);
             }
         }
@@ -226,6 +234,10 @@ pub(crate) fn spec(config: &ProxyConfig, user: Option<&str>, state: &State) -> S
     // A proxy with another key must not be adopted, since it would refuse the lists.
     let key = state.secrets.get(&name());
     let label = key.map(|it| ("key-since".to_owned(), it.changed.to_string()));
+    let mut env = BTreeMap::from([(KEY_VARIABLE.to_owned(), EnvValue::Secret(name()))]);
+    if config.has_ipv6 {
+        env.insert(IPV6_VARIABLE.to_owned(), EnvValue::Text("true".to_owned()));
+    }
     let task = Task {
         command: Command::Program {
             program: "mesos".to_owned(),
@@ -236,7 +248,7 @@ pub(crate) fn spec(config: &ProxyConfig, user: Option<&str>, state: &State) -> S
             mem: MEGABYTES,
             ..Resources::default()
         },
-        env: [(KEY_VARIABLE.to_owned(), EnvValue::Secret(name()))].into(),
+        env,
         labels: label.into_iter().collect(),
         user: user.map(str::to_owned),
         ports: vec![Port {

@@ -263,12 +263,14 @@ pub enum Change {
     Scale(Name, u32),
     /// Replaces all instances of a service.
     Restart(Name),
-    /// Ends all instances of a service. It keeps its data, and remembers its count.
+    /// Ends all instances of a service, which keeps its data and remembers its count. Ends and disables the runs of a job.
     Stop(Name),
-    /// Gives a stopped service its count back.
+    /// Undoes [`Self::Stop`].
     Start(Name),
     /// Lets the definitions and restarts of this request look for newer images.
     PullImages,
+    /// The same, for those with this tag.
+    PullTag(String),
     /// Restores a whole version, by default the latest one that differs in more than its scale.
     Rollback(Name, Option<Version>),
     /// The same, but keeps the number of instances of a service, and whether a job is disabled.
@@ -284,6 +286,15 @@ pub enum Change {
     RemoveGroup(Name),
     /// Destroys the volumes of a group and of those below it. No definition may name them any more.
     DestroyVolumes(Name),
+}
+
+impl Change {
+    pub(crate) fn pulled_tag(&self) -> Option<String> {
+        match self {
+            Self::PullTag(tag) => Some(tag.clone()),
+            _ => None,
+        }
+    }
 }
 
 /// The condition under which a definition is stored.

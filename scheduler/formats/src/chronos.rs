@@ -83,6 +83,7 @@ pub(crate) fn add_job(job: &Field<'_>, found: &mut Definitions) {
     let is_shell = matches!(task.command, Command::Shell(_));
     let settings = Job {
         is_one_off: false,
+        stopped: false,
         arguments: Some(arguments).filter(|it| is_shell && !it.trim().is_empty()),
         trigger: trigger(job),
         retries: job.get("retries").gives("retries").whole().unwrap_or(2),

@@ -168,10 +168,14 @@ impl Definitions {
 
     /// Returns a warning for each service whose running tasks have data in a `VOLUME` without a volume, if they are
     /// going to be replaced. A deployment that `pulls` may replace any.
-    pub fn endangered_data(&self, state: &State, pulls: bool) -> Vec<Finding> {
+    pub fn endangered_data(
+        &self,
+        state: &State,
+        pulls: impl Fn(&Definition) -> bool,
+    ) -> Vec<Finding> {
         let warning = |it: &Definition| {
             let old = state.workload(&it.name)?;
-            let may_pull = pulls || it.spec.task.container.iter().any(|it| it.force_pull);
+            let may_pull = pulls(it) || it.spec.task.container.iter().any(|it| it.force_pull);
             let paths = unkept_volumes(old).join(", ");
             let is_replaced = may_pull || !old.spec().as_written().has_same_instances(&it.spec);
             let message = format!(

@@ -5,7 +5,7 @@ use std::fmt;
 use std::mem::take;
 use std::time::Duration;
 
-use scheduler_core::spec::{Checker, Count, ImageRules, Kind, Service, Spec};
+use scheduler_core::spec::{Checker, Count, ImageRules, Kind, ResolvedImage, Service, Spec};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -16,6 +16,18 @@ const MAX_SHOWN_CHARS: usize = 200;
 
 /// Number of characters that are shown of a digest: `sha256:` and 12 digits.
 const SHOWN_DIGEST_CHARS: usize = 19;
+
+/// The keys whose values a concealed definition leaves out of differences.
+const VALUE_KEYS: [&str; 8] = [
+    "args",
+    "cmd",
+    "command",
+    "entrypoint",
+    "env",
+    "labels",
+    "parameters",
+    "probe",
+];
 
 /// One way in which two definitions differ.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,11 +88,14 @@ impl Difference {
     /// Compares two definitions. The paths are those of the short form if that can express both, and else those of
     /// Marathon or Chronos.
     pub fn between(old: &Spec, new: &Spec) -> Vec<Self> {
-        let digests = [old, new].map(|it| Some(it.task.resolved_image()?.image.digest()));
+        let images = old.task.resolved_image().zip(new.task.resolved_image());
+        let of_images = images.and_then(|(old, new)| Self::of_images(old, new));
+        let conceals = old.conceals_values() || new.conceals_values();
         let (old, new) = (old.as_written(), new.as_written());
         let mut new = as_successor(&old, &new);
         let mut old = old.into_owned();
-        let concealed = &take(&mut old.concealed) | &take(&mut new.concealed);
+        old.concealed.clear();
+        new.concealed.clear();
         let [before, after] = [&mut old, &mut new].map(|it| take(&mut it.task.files));
         let [expanded, expands] = [&mut old, &mut new].map(|it| {
             let usual = it.task.refers_to_addresses();
@@ -96,37 +111,33 @@ impl Difference {
         if expanded && !expands && new.task.expands_addresses {
             lines.push("expand: true -> false, from the next start of an instance".to_owned());
         }
-        if let [Some(before), Some(after)] = digests
-            && before != after
-        {
-            lines.push(format!(
-                "image's digest: {before:.SHOWN_DIGEST_CHARS$} -> {after:.SHOWN_DIGEST_CHARS$}"
-            ));
-        }
         lines.extend(short::files::differences(&before, &after));
         lines.extend(of_image_rules(&old, &new).map(str::to_owned));
         let others = lines.into_iter().map(|text| Self::Other { text });
-        let values = values.into_iter().map(|it| it.conceal(&concealed));
-        values.chain(others).collect()
-    }
-
-    /// Takes out the values of concealed keys. Also hides all other strings, because the former version may have no marks.
-    fn conceal(self, keys: &BTreeSet<String>) -> Self {
-        match self {
-            Self::Value { path, old, new }
-                if path
-                    .split(['.', '('])
-                    .next()
-                    .is_some_and(|it| keys.contains(it))
-                    || !keys.is_empty()
-                        && path != "image"
-                        && (old.is_string() || new.is_string()) =>
-            {
+        let values = values.into_iter().map(|difference| match difference {
+            Self::Value { path, .. } if conceals && may_have_password(&path) => {
                 Self::Changed { path }
             }
             other => other,
-        }
+        });
+        values.chain(of_images).chain(others).collect()
     }
+
+    /// Compares the digests of two images.
+    pub(crate) fn of_images(old: &ResolvedImage, new: &ResolvedImage) -> Option<Self> {
+        let [before, after] = [old, new].map(|resolved| resolved.image.digest());
+        (before != after).then(|| Self::Other {
+            text: format!(
+                "image's digest: {before:.SHOWN_DIGEST_CHARS$} -> {after:.SHOWN_DIGEST_CHARS$}"
+            ),
+        })
+    }
+}
+
+/// Returns whether a path, in any format, leads to a variable, a command or a label.
+fn may_have_password(path: &str) -> bool {
+    path.split(['.', '(', ')'])
+        .any(|key| VALUE_KEYS.contains(&key))
 }
 
 /// No key shows these rules, and a change of any other setting can switch them.

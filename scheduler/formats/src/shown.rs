@@ -20,12 +20,6 @@ const GROUPS_OF_SETTINGS: &[&str] = &[
 /// Number of items of a list from which their defaults stay. Leaving one out costs a whole reading.
 const MAX_SHORTENED_ITEMS: usize = 20;
 
-/// Shown in place of a concealed value.
-pub(crate) const HIDDEN: &str = "(hidden)";
-
-/// The keys of an entry of `files` that have its content.
-const FILE_CONTENTS: [&str; 2] = ["text", "base64"];
-
 /// A definition as a file.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Shown {
@@ -36,28 +30,15 @@ pub struct Shown {
 }
 
 impl Shown {
-    /// Writes a version of a workload without the values of its concealed keys. Returns `None` if it has none of these.
+    /// Writes a version of a workload without its values. Returns `None` if it conceals none.
     pub fn concealed(workload: &Workload, revision: &Revision) -> Option<Self> {
-        let spec = revision.spec.as_written();
-        spec.concealed.first()?;
-        let mut written = shortest(short::write(&workload.name, &spec), &spec);
-        let whole = written.clone();
-        for key in &spec.concealed {
-            match written.get_mut(key) {
-                Some(Value::Array(files)) if key == "files" => {
-                    let contents = files.iter_mut().filter_map(Value::as_object_mut).flatten();
-                    contents
-                        .filter(|it| FILE_CONTENTS.contains(&it.0.as_str()))
-                        .for_each(|it| conceal(it.1));
-                }
-                Some(value) => conceal(value),
-                None => {}
-            }
-        }
-        (written != whole).then(|| Self {
-            text: service_file([written]),
-            is_complete: is_short_form(&spec),
-        })
+        let mut shown = revision.clone();
+        shown.spec.hide_values();
+        // A proxy's labels can have passwords. Its API client needs them, but a page doesn't.
+        let labels = shown.spec.task.labels.values_mut();
+        labels.for_each(|value| model::values::HIDDEN.clone_into(value));
+        let has_values = revision.spec.conceals_values() && shown.spec != revision.spec;
+        has_values.then(|| Self::new(workload, &Arc::new(shown)))
     }
 
     /// Writes a version of a workload.
@@ -85,14 +66,6 @@ impl Shown {
             text: format!("{:#}\n", file.map_or_else(Value::Array, |[only]| only)),
             is_complete: read.is_some_and(|it| is_same(spec, &it.spec)),
         }
-    }
-}
-
-/// Replaces a value, but keeps the names in a mapping.
-fn conceal(value: &mut Value) {
-    match value {
-        Value::Object(entries) => entries.values_mut().for_each(conceal),
-        _ => *value = HIDDEN.into(),
     }
 }
 

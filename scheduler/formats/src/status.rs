@@ -18,7 +18,7 @@ pub(crate) mod volume_moves;
 mod volumes;
 pub(crate) mod warnings;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::FrameworkId;
@@ -44,7 +44,6 @@ pub use runs::RunStatus;
 pub use volume_moves::MoveStatus;
 pub use volumes::{CopyAtStake, VolumeStatus};
 
-use crate::shown::HIDDEN;
 use failure::failure;
 use instances::{finished_instance, tasks};
 use runs::{result_word, run, trigger};
@@ -102,6 +101,11 @@ pub struct Status {
     pub network_fault: Option<String>,
     /// A sentence for each `VOLUME` of its image without a volume, and one for the exposed ports to which nothing leads.
     pub image_warnings: Vec<String>,
+    /// Whether `mesos stop` of its group covers it.
+    pub stops_with_group: bool,
+    /// The paths of `VOLUME` for which its current version is the first to have a volume.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub added_volumes: Vec<String>,
     /// A sentence for each volume whose relative `host` nothing provides.
     pub volume_warnings: Vec<String>,
     /// The offer that its launches wait for.
@@ -262,7 +266,7 @@ impl Status {
             .or(rebalance.map(|it| (Remedy::Rebalance, it)))
             .unzip();
         let (summary, summary_without_times) = summary.into_texts();
-        let whole_command = command(&spec.task, &BTreeSet::new());
+        let whole_command = command(&spec.task, false);
         Self {
             waiting_since: waiting.map(|it| it.since.to_string()),
             is_starved,
@@ -305,9 +309,12 @@ impl Status {
             },
             image_warnings: warnings::of_unresolved_image(workload)
                 .into_iter()
+                .chain(warnings::of_stored_image(workload))
                 .chain(warnings::of_left_volumes(workload))
                 .chain(warnings::of_image(workload))
                 .collect(),
+            stops_with_group: spec.stops_with_group(),
+            added_volumes: warnings::added_volumes(workload),
             volume_warnings: warnings::of_volumes(&spec.task),
             demand: reasons::demand(workload, now),
             waits_for: reasons::awaited(workload),
@@ -331,7 +338,7 @@ impl Status {
             .map(ToString::to_string)
             .collect(),
             version: workload.current.version.to_string(),
-            concealed_command: Some(command(&spec.task, &spec.concealed))
+            concealed_command: Some(command(&spec.task, spec.conceals_values()))
                 .filter(|it| *it != whole_command),
             command: whole_command,
             published: addresses::published(workload, Protocol::Tcp),
@@ -387,26 +394,16 @@ fn awaits_promotion(workload: &Workload) -> bool {
 }
 
 /// Describes a task's image and command, or those of a pod's containers.
-fn command(task: &Task, concealed: &BTreeSet<String>) -> String {
+fn command(task: &Task, conceals: bool) -> String {
     if task.pod.is_some() {
-        let describe =
-            |it: &PodContainer| format!("{} ({})", it.name, command(&it.task, concealed));
+        let describe = |it: &PodContainer| format!("{} ({})", it.name, command(&it.task, conceals));
         return Vec::from_iter(task.containers().iter().map(describe)).join(", ");
     }
     let text = match &task.command {
         Command::OfImage => None,
-        _ if concealed.contains("command") || concealed.contains("entrypoint") => {
-            Some(HIDDEN.to_owned())
-        }
+        _ if conceals => None,
         Command::Shell(text) | Command::Program { program: text, .. } => Some(text.clone()),
         Command::Arguments(words) => Some(words.join(" ")),
     };
-    let image = task.image().map(|it| {
-        if concealed.contains("image") {
-            HIDDEN
-        } else {
-            it
-        }
-    });
-    Vec::from_iter(image.into_iter().chain(text.as_deref())).join(": ")
+    Vec::from_iter(task.image().into_iter().chain(text.as_deref())).join(": ")
 }

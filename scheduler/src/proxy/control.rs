@@ -145,6 +145,7 @@ impl<T: Table> Control<T> {
             lists: self.ports.lists(),
             release: RELEASE.to_owned(),
             has_all_ports: true,
+            has_direct_ports: true,
         };
         let mut answer = serde_json::to_string(&introduction)? + "\n";
         loop {

@@ -23,7 +23,7 @@ use std::process::ExitCode;
 use std::rc::Rc;
 use std::time::Duration;
 
-use scheduler_core::proxy::{IP_VARIABLE, KEY_VARIABLE, NAME};
+use scheduler_core::proxy::{IP_VARIABLE, IPV6_VARIABLE, KEY_VARIABLE, NAME};
 use tokio::net::TcpListener;
 
 pub use control::{Control, Table};
@@ -56,7 +56,7 @@ async fn run() -> Result<(), Box<dyn Error>> {
     let machine = variable(IP_VARIABLE)?;
     let ip = interfaces::listen_address(&machine);
     let control = TcpListener::bind((ip, variable("PORT0")?.parse::<u16>()?)).await?;
-    let ports = Rc::new(Ports::new(machine));
+    let ports = Rc::new(Ports::new(machine, variable(IPV6_VARIABLE).is_ok()));
     tokio::select! {
         () = control::serve(control, key.as_bytes().into(), Rc::clone(&ports)) => {}
         () = ports.keep_trying() => {}

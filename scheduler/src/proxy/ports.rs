@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,6 +47,8 @@ pub(super) struct Ports {
     /// The address of the proxy's agent, as lists name it.
     machine: String,
     ip: IpAddr,
+    /// Whether it listens on all addresses of IPv6, beside those of IPv4.
+    adds_ipv6: bool,
     /// The address for containers, if `ip` is on loopback.
     bridge: Cell<Option<IpAddr>>,
     /// The addresses for which an unspecified `ip` stands, and the time at which they were read.
@@ -90,9 +92,12 @@ pub(super) struct Route {
 
 impl Ports {
     /// Creates the ports of the proxy whose agent has this address.
-    pub(super) fn new(machine: String) -> Self {
+    pub(super) fn new(machine: String, wants_ipv6: bool) -> Self {
+        let ip = listen_address(&machine);
+        let has_ipv6 = || UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)).is_ok();
         Self {
-            ip: listen_address(&machine),
+            ip,
+            adds_ipv6: wants_ipv6 && ip == Ipv4Addr::UNSPECIFIED && has_ipv6(),
             machine,
             bridge: Cell::default(),
             interfaces: RefCell::default(),
@@ -127,19 +132,33 @@ impl Ports {
 
     /// Returns the addresses on which a port should be open.
     fn addresses(&self, id: PublishedPort, route: &Route) -> Vec<IpAddr> {
+        if id.is_local() && route.balancer.borrow().addresses().is_empty() {
+            return Vec::new();
+        }
         if id.is_loopback {
-            let has_instance = !route.balancer.borrow().addresses().is_empty();
-            let loopback = has_instance.then_some(Ipv4Addr::LOCALHOST.into());
-            return loopback.into_iter().collect();
+            return vec![Ipv4Addr::LOCALHOST.into()];
         }
-        if id.protocol == Protocol::Tcp || !self.ip.is_unspecified() {
-            return [self.ip].into_iter().chain(self.bridge.get()).collect();
-        }
-        // Bind each address separately. A wildcard socket may reply from another address, and clients drop such replies.
-        let mut known = self.interfaces.borrow_mut();
-        known.take_if(|(_, read)| read.elapsed() >= ADDRESS_INTERVAL);
-        let read = || (machine_addresses(self.ip.is_ipv6()), Instant::now());
-        known.get_or_insert_with(read).0.clone()
+        let mut all: Vec<_> = if id.protocol == Protocol::Tcp || !self.ip.is_unspecified() {
+            let six = self.adds_ipv6.then_some(Ipv6Addr::UNSPECIFIED.into());
+            [self.ip]
+                .into_iter()
+                .chain(six)
+                .chain(self.bridge.get())
+                .collect()
+        } else {
+            // Bind each address separately. A wildcard socket may reply from another address, and clients drop such replies.
+            let mut known = self.interfaces.borrow_mut();
+            known.take_if(|(_, read)| read.elapsed() >= ADDRESS_INTERVAL);
+            let read = || {
+                (
+                    machine_addresses(self.ip.is_ipv6() || self.adds_ipv6),
+                    Instant::now(),
+                )
+            };
+            known.get_or_insert_with(read).0.clone()
+        };
+        all.retain(|ip| !id.is_direct || ip.is_ipv6());
+        all
     }
 
     /// Opens a port on the addresses that it still lacks, and closes it on others.
@@ -156,7 +175,7 @@ impl Ports {
                 continue;
             };
             let opened = match id.protocol {
-                Protocol::Tcp => tcp::listen(&port.route, (ip, id.number).into()),
+                Protocol::Tcp => tcp::listen(&port.route, (ip, id.number).into(), self.adds_ipv6),
                 Protocol::Udp => udp::listen(&port.route, (ip, id.number).into()),
             };
             match opened {

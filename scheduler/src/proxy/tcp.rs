@@ -29,13 +29,20 @@ const INSTANCE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Delay before a connection tries all instances again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Opens a port, and returns the task that accepts its connections.
-pub(super) fn listen(route: &Rc<Route>, address: SocketAddr) -> io::Result<JoinHandle<()>> {
+/// Opens a port, and returns the task that accepts its connections. With `has_ipv4_socket`, one for IPv6 leaves IPv4 to that.
+pub(super) fn listen(
+    route: &Rc<Route>,
+    address: SocketAddr,
+    has_ipv4_socket: bool,
+) -> io::Result<JoinHandle<()>> {
     let socket = match address {
         SocketAddr::V4(_) => TcpSocket::new_v4()?,
         SocketAddr::V6(_) => TcpSocket::new_v6()?,
     };
     socket.set_reuseaddr(true)?;
+    if address.is_ipv6() && has_ipv4_socket {
+        SockRef::from(&socket).set_only_v6(true)?;
+    }
     prepare(&SockRef::from(&socket))?;
     socket.bind(address)?;
     let listener = socket.listen(BACKLOG)?;

@@ -18,7 +18,7 @@ struct Proxy {
 impl Proxy {
     async fn start(instances: &[SocketAddr]) -> Self {
         let proxy = Self {
-            ports: Ports::new("127.0.0.1".to_owned()),
+            ports: Ports::new("127.0.0.1".to_owned(), false),
             address: address(&socket().await),
         };
         proxy.lead_to(instances);
@@ -145,7 +145,7 @@ fn publish(ports: &Ports, published: &[SocketAddr], instance: &UdpSocket) {
 fn busy_ports_make_room_for_a_quiet_one() {
     runtime::open_files::raise_limit();
     runtime::run(async {
-        let (ports, instance) = (Ports::new("127.0.0.1".to_owned()), socket().await);
+        let (ports, instance) = (Ports::new("127.0.0.1".to_owned(), false), socket().await);
         let published = [socket().await, socket().await, socket().await].map(|it| address(&it));
         publish(&ports, &published, &instance);
         let counts = [MAX_PORT_CLIENTS, MAX_FLOWS - MAX_PORT_CLIENTS, 2];
@@ -188,7 +188,7 @@ fn a_flow_gives_up_the_number_of_a_new_port() {
 #[test]
 fn a_taken_udp_port_is_reported() {
     runtime::run(async {
-        let (ports, squatter) = (Ports::new("127.0.0.1".to_owned()), socket().await);
+        let (ports, squatter) = (Ports::new("127.0.0.1".to_owned(), false), socket().await);
         let port = format!("{}/udp", address(&squatter).port())
             .parse()
             .unwrap();
@@ -205,7 +205,7 @@ fn a_loopback_port_opens_only_at_127_0_0_1_and_only_for_an_instance_on_its_machi
         let instance = listen().await.unwrap();
         let number = listen().await.unwrap().local_addr().unwrap().port();
         // With this address, its other ports would be open on all of the machine's.
-        let ports = Ports::new("192.0.2.1".to_owned());
+        let ports = Ports::new("192.0.2.1".to_owned(), false);
         for (machine, is_open) in [("192.0.2.2", false), ("192.0.2.1", true)] {
             let port = format!("127.0.0.1:{number}").parse().unwrap();
             let entry = format!("{}@{machine}", instance.local_addr().unwrap());

@@ -46,6 +46,9 @@ pub(crate) struct Introduction {
     /// Whether it has UDP and loopback ports. A proxy of release 1.12 would refuse lists with such a port.
     #[serde(default)]
     pub(crate) has_all_ports: bool,
+    /// Whether it has the IPv6 side of ports with `mode: host`. A proxy of release 1.14 would refuse those.
+    #[serde(default)]
+    pub(crate) has_direct_ports: bool,
 }
 
 /// Returns the number of all releases whose proxies send none.

@@ -136,6 +136,12 @@ const FLAGS: &[Flag] = &[
          below 1024 on agents with the isolator network/low_ports.",
     ),
     Flag::bool(
+        "publish_ipv6",
+        "Whether published ports also open on the agents' IPv6 addresses. A change\n\
+         restarts the proxy.",
+    )
+    .default("false"),
+    Flag::bool(
         "proxy_user_on_demand",
         "Whether the proxy changes to --proxy_user only when a port below 1024 is\n\
          published. The change restarts it.",
@@ -278,6 +284,7 @@ impl Options {
                     search_path: (flags.get::<Option<String>>("proxy_search_path")?)
                         .or_else(own_search_path),
                     serves_service_ports: flags.get("publish_service_ports")?,
+                    has_ipv6: flags.get("publish_ipv6")?,
                     user: flags.get("proxy_user")?,
                     is_user_on_demand: flags.get("proxy_user_on_demand")?,
                     reserved_ports: reserved_ports(flags)?,

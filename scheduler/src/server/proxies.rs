@@ -8,7 +8,7 @@ use std::time::Duration;
 use model::TaskId;
 use runtime::http::{Responder, Response};
 use runtime::{Context, Node, Pid, Socket, local_message};
-use scheduler_core::proxy::{ProxyRelease, Report, Routing};
+use scheduler_core::proxy::{ProxyRelease, PublishedPort, Report, Routing};
 use tokio::io::{AsyncWriteExt as _, BufReader};
 use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
@@ -158,13 +158,17 @@ impl Link {
     async fn stream(&mut self) -> io::Result<()> {
         let (mut connection, mut signer, introduction) =
             timeout(ANSWER_TIMEOUT, self.connect()).await??;
-        let (mut inherited, has_all_ports) = (introduction.lists, introduction.has_all_ports);
+        let mut inherited = introduction.lists;
+        let has_all_ports = introduction.has_all_ports;
+        let knows = |port: PublishedPort| {
+            port.is_plain() || (has_all_ports && (introduction.has_direct_ports || !port.is_direct))
+        };
         let (mut has_changed, mut sent) = (true, Routing::default());
         loop {
             let line = match has_changed {
                 true => {
                     let json;
-                    (sent, json) = self.next_lists(&mut inherited, has_all_ports);
+                    (sent, json) = self.next_lists(&mut inherited, knows);
                     signer.sign(&json)
                 }
                 false => signer.sign(""),
@@ -188,11 +192,17 @@ impl Link {
 
     /// Returns the latest lists, also as JSON with the `inherited` addresses that are still kept. The JSON for an
     /// outdated proxy has only the ports that it can parse.
-    fn next_lists(&mut self, inherited: &mut Lists, has_all_ports: bool) -> (Routing, Arc<str>) {
+    fn next_lists(
+        &mut self,
+        inherited: &mut Lists,
+        knows: impl Fn(PublishedPort) -> bool,
+    ) -> (Routing, Arc<str>) {
         let (routing, mut json) = self.lists.borrow_and_update().clone();
-        if !has_all_ports || (!inherited.is_empty() && routing.kept.is_some()) {
+        if !routing.lists.keys().all(|port| knows(*port))
+            || (!inherited.is_empty() && routing.kept.is_some())
+        {
             let mut lists = routing.lists_with(inherited);
-            lists.retain(|port, _| has_all_ports || port.is_plain());
+            lists.retain(|port, _| knows(*port));
             json = serde_json::json!(lists).to_string().into();
         }
         (routing, json)

@@ -117,7 +117,16 @@ impl EventStreams {
         let whole = encode(kind, data);
         let record = |stream: &Stream| {
             let rights = backend.rights(stream.principal.as_deref());
-            match rights.visible_event(event)? {
+            let visible = rights.visible_event(event)?;
+            // These two quote the definition.
+            if let Event::Defined(name, _) | Event::CheckFailed(name, ..) = event
+                && !rights.may_read_values(name)
+            {
+                let mut state = state.clone();
+                state.hide_values(name);
+                return Some(encode(kind, translate(&visible, &state)?.1));
+            }
+            match visible {
                 Cow::Borrowed(_) => Some(whole.clone()),
                 Cow::Owned(part) => Some(encode(kind, translate(&part, state)?.1)),
             }

@@ -12,6 +12,7 @@ use model::image_rules::{ImageRules, USER_LABEL};
 use model::sandbox::{SHARE_EXECUTOR_LABEL, TASK_FILES_URI};
 use serde_json::json;
 
+use super::ImageLookup;
 use super::job::Job;
 use crate::definition::{Script, Settings};
 use crate::ended::{Cause, Circumstances, Ended, exit_code};
@@ -65,7 +66,13 @@ impl Launch {
     }
 
     /// Adds all settings to the task of the command with this number.
-    pub(super) fn complete(&self, task: &mut TaskInfo, number: usize, job: &Job) {
+    pub(super) fn complete(
+        &self,
+        task: &mut TaskInfo,
+        number: usize,
+        job: &Job,
+        lookup: &ImageLookup,
+    ) {
         let variable = |(name, value): (&str, &String)| Variable {
             name: name.to_owned(),
             value: Some(value.clone()),
@@ -117,7 +124,11 @@ impl Launch {
             (command.shell, command.value) = (Some(false), None);
             command.arguments = filled.collect();
         }
-        if let Some(image) = &settings.image {
+        if let Some(written) = &settings.image {
+            let image = &lookup.name(written);
+            if lookup.is_pending() {
+                extensions::task::mark_lookup(&mut task.labels);
+            }
             if settings.is_confined {
                 task.container = Some(mesos_container(image));
                 add_label(task, USER_LABEL, "");

@@ -12,6 +12,7 @@ use super::batch::{Batch, Definition, Header, settings_bytes};
 use super::{Host, PoolKey, Refusal, Usage, last_part, records};
 use crate::Needs;
 use crate::api::{MAX_COMMANDS, MAX_KEEP, MAX_NAME_BYTES, Submission};
+use crate::commands::ImageLookup;
 use crate::template::PLACEHOLDER;
 
 /// The most that the batches of one role may have together, until they are removed or expire.
@@ -91,6 +92,7 @@ impl Host {
             stop: None,
             is_collected: false,
             has_strays: false,
+            image: ImageLookup::Pending,
         };
         let definition = Definition {
             settings: submission.settings,

@@ -91,7 +91,8 @@ impl Agent {
             address: listed.pid().parse::<Pid>().ok().map(|it| it.address),
             release: listed.version.clone(),
             makes_offers: listed.active && !listed.deactivated(),
-            total: Resources::from_proto_lossy(&listed.total_resources),
+            total: Resources::from_proto_lossy(&listed.total_resources)
+                .filter(|resource| !resource.has_reservation_labels()),
             allocated: Resources::from_proto_lossy(&listed.allocated_resources),
         };
         Some((listed.agent_info.id.as_ref()?.value.clone(), agent))

@@ -15,7 +15,7 @@ use super::queue::QueueEntry;
 use super::records::RANGE_COMMANDS;
 use super::{PoolKey, Usage};
 use crate::api::{BatchId, Stop};
-use crate::commands::{Commands, Job};
+use crate::commands::{Commands, ImageLookup, Job};
 use crate::definition::{CommandList, Settings, Variables};
 use crate::{Circumstances, Ended, Needs, Run, Task, Tasks};
 
@@ -38,6 +38,8 @@ pub(super) struct Header {
     pub(super) is_collected: bool,
     /// Whether it has given up a task that may still run.
     pub(super) has_strays: bool,
+    #[serde(default, skip_serializing_if = "ImageLookup::is_pending")]
+    pub(super) image: ImageLookup,
 }
 
 /// The parts of a batch that never change.
@@ -125,6 +127,7 @@ impl Batch {
         let role = model::Role::parse(&header.role).map_err(|error| error.to_string())?;
         let settings_bytes = settings_bytes(&definition.settings, &env);
         let mut commands = Commands::default();
+        commands.image = header.image.clone();
         commands.configure(Settings {
             needs: header.needs.clone(),
             is_confined: header.is_confined,
@@ -304,6 +307,9 @@ impl Batch {
 
     /// Applies the status of one of its tasks.
     pub(super) fn apply(&mut self, id: &str, status: &TaskStatus, framework: &str, now: Duration) {
+        if self.commands.task_updated(status) {
+            self.header.image = self.commands.image.clone();
+        }
         if let Some((task, end)) = self.tasks.update_as(id, status, now) {
             self.end(
                 &task,

@@ -67,7 +67,11 @@ impl Host {
             agents: &self.agents,
             rooms: offers
                 .iter()
-                .map(|offer| Room::of(offer, &key.role).with_turn(pool.report.turn))
+                .map(|offer| {
+                    Room::of(offer, &key.role)
+                        .without_labelled_reservations()
+                        .with_turn(pool.report.turn)
+                })
                 .collect(),
             tasks: vec![Vec::new(); offers.len()],
             count: 0,

@@ -90,7 +90,7 @@ impl Converter<'_> {
         let result = result
             .inspect_err(|it| self.report.refuse(place, it))
             .unwrap_or_default();
-        place.inserted = result.inserted.into_iter().map(Rc::new).collect();
+        place.inserted = result.inserted.into_iter().map(Rc::from).collect();
         self.report.note_unset(place, result.unset);
         Value::Text(result.text)
     }

@@ -79,10 +79,6 @@ fn add_file(
     match read {
         Ok(false) => {}
         Ok(true) => item.warn(dotenv::UNSET),
-        // A path with variables would show their values.
-        Err((line, message)) if !item.place.inserted.is_empty() => {
-            item.refuse(&format!("has a mistake in line {line}: {message}"))
-        }
         Err((line, message)) => item.refuse(&format!(
             "has a mistake in {}:{line}: {message}",
             path.display()

@@ -75,12 +75,7 @@ impl Context<'_> {
 
     /// Reads a file that `field` names.
     pub(super) fn read(&self, path: &Path, field: Field<'_>) -> Option<Vec<u8>> {
-        // A path with variables would show their values.
-        let name = if field.place.inserted.is_empty() {
-            path.to_string_lossy()
-        } else {
-            "a file".into()
-        };
+        let name = path.display();
         // Once the project is too large, nothing more is read.
         field.spend(0)?;
         let bytes = self.files.read(path);

@@ -8,6 +8,7 @@ use crate::node::{At, Place};
 use crate::origins::ServiceOrigins;
 
 pub(super) struct Definition {
+    name: String,
     keys: Map<String, Value>,
     origins: ServiceOrigins,
 }
@@ -20,18 +21,21 @@ impl Definition {
         );
         let keys = Map::from_iter([(kind.to_owned(), name.clone().into())]);
         let origins = ServiceOrigins {
-            name,
             place: place.clone(),
             parts: BTreeMap::new(),
         };
-        let mut definition = Self { keys, origins };
+        let mut definition = Self {
+            name,
+            keys,
+            origins,
+        };
         definition.locate(&format!("/{kind}"), place);
         definition
     }
 
     /// Returns the full name.
     pub(super) fn name(&self) -> &str {
-        &self.origins.name
+        &self.name
     }
 
     /// Returns the place of the service.

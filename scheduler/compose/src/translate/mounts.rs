@@ -84,8 +84,7 @@ impl<'a> Mounts<'a> {
                     (path.name.display().to_string(), words)
                 }
             };
-            let hide = |text: &str| mount.place.hide_values(text, definition.name());
-            let line = (hide(&source), hide(&words));
+            let line = (source, words);
             self.summary.entry(line).or_default().insert(service_name);
         }
     }

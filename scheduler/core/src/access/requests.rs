@@ -143,7 +143,7 @@ impl Rights {
             | Change::Retire(name)
             | Change::RemoveGroup(name)
             | Change::DestroyVolumes(name) => self.change(name),
-            Change::PullImages => Ok(()),
+            Change::PullImages | Change::PullTag(_) => Ok(()),
         }
     }
 

@@ -5,15 +5,34 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 use model::acls::Action;
+use model::values::HIDDEN;
 
 use super::{Rights, has_scheduler_rules};
 use crate::Name;
 use crate::event::Event;
-use crate::state::{Deployment, Outcome, State};
+use crate::state::{Deployment, Outcome, Revision, State};
 
 impl Rights {
-    /// Returns the state without the groups that the client may not see.
+    /// Returns the state without the groups that the client may not see, and without the values that it may not read.
     pub fn visible_state(&self, state: Arc<State>) -> Arc<State> {
+        let mut visible = self.visible_groups(state);
+        let names = visible.workloads.keys();
+        let hidden: Vec<_> = names
+            .filter(|name| !self.may_read_values(name))
+            .cloned()
+            .collect();
+        for name in hidden {
+            Arc::make_mut(&mut visible).hide_values(&name);
+        }
+        visible
+    }
+
+    /// Returns whether the client may read the variables, files, commands and checks of a service or job.
+    pub fn may_read_values(&self, name: &Name) -> bool {
+        !self.acls.has_private_values() || self.may_change(name)
+    }
+
+    fn visible_groups(&self, state: Arc<State>) -> Arc<State> {
         if self.sees_all() {
             return state;
         }
@@ -44,6 +63,14 @@ impl Rights {
             Some(Cow::Owned(event(self.visible_deployment(deployment)?)))
         };
         match event {
+            Event::Defined(name, revision)
+                if self.may_view(name) && !self.may_read_values(name) =>
+            {
+                Some(Cow::Owned(Event::Defined(
+                    name.clone(),
+                    without_values(revision),
+                )))
+            }
             _ if self.sees_all() => Some(Cow::Borrowed(event)),
             Event::Defined(name, _)
             | Event::Terminated(name)
@@ -115,4 +142,28 @@ impl Rights {
         }
         Some(Arc::new(part))
     }
+}
+
+impl State {
+    /// Replaces the values in all versions and runs of a workload.
+    pub fn hide_values(&mut self, name: &Name) {
+        let Some(workload) = self.workloads.get_mut(name).map(Arc::make_mut) else {
+            return;
+        };
+        workload.current = without_values(&workload.current);
+        workload.revisions = (workload.revisions.iter())
+            .map(|(version, revision)| (*version, without_values(revision)))
+            .collect();
+        for run in &mut workload.runs.active {
+            for value in run.arguments.iter_mut().chain(run.env.values_mut()) {
+                HIDDEN.clone_into(value);
+            }
+        }
+    }
+}
+
+fn without_values(revision: &Revision) -> Arc<Revision> {
+    let mut shown = revision.clone();
+    shown.spec.hide_values();
+    Arc::new(shown)
 }

@@ -93,6 +93,8 @@ impl Room {
                     room.volumes.insert(id, resource);
                 }
                 Some(id) => room.reserved.entry(id).or_default().add_one(resource),
+                // Another framework keeps these for a task that is stopped.
+                None if resource.has_reservation_labels() => {}
                 None => room.free.add_one(resource),
             }
         }

@@ -30,6 +30,8 @@ pub(crate) struct Placing<'a> {
     targets: Option<Arc<BTreeSet<AgentId>>>,
     /// The agents to leave out while a claim makes room on others.
     pub(crate) broken: BTreeSet<AgentId>,
+    /// The agents on which the workload's group is. Empty if it prefers none.
+    pub(crate) home: BTreeSet<AgentId>,
     /// The number of containers on each agent whose files wait for a task.
     vacancies: BTreeMap<AgentId, u32>,
     /// The workload's instances on each agent.
@@ -70,6 +72,8 @@ pub(crate) struct Rank {
     /// Whether a container's files wait on another agent.
     lacks_files: bool,
     failures: u32,
+    /// Whether the workload's group is on other agents.
+    is_apart: bool,
     staying: u32,
 }
 
@@ -152,6 +156,7 @@ impl<'a> Placing<'a> {
             constraints,
             is_per_agent,
             broken: BTreeSet::new(),
+            home: BTreeSet::new(),
             vacancies,
             loads,
             reputation,
@@ -266,6 +271,11 @@ impl<'a> Placing<'a> {
                 .then_some(Shortage::BrokenAgent))
     }
 
+    /// Returns whether the workload's latest task on an agent has not failed.
+    pub(crate) fn is_sound(&self, agent: &AgentId) -> bool {
+        (self.reputation)(agent).failures == 0
+    }
+
     pub(crate) fn rank(&self, agent: &Agent) -> Rank {
         self.preference(agent).rank
     }
@@ -276,6 +286,7 @@ impl<'a> Placing<'a> {
             rank: Rank {
                 lacks_files: !self.vacancies.is_empty() && !self.vacancies.contains_key(&agent.id),
                 failures: reputation.failures,
+                is_apart: !self.home.is_empty() && !self.home.contains(&agent.id),
                 staying: load.staying,
             },
             is_suspect: reputation.is_suspect,

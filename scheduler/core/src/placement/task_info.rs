@@ -94,7 +94,9 @@ pub(crate) fn task_info(parts: &TaskParts<'_>, resources: Vec<v1::Resource>) -> 
     if (spec.service()).is_some_and(|it| it.restart != Restart::Always) {
         model::own_exit::mark(&mut info.labels);
     }
-    spec.concealed_settings().for_each(|it| it.mark(&mut info));
+    if spec.conceals_values() {
+        model::concealed::Setting::Command.mark(&mut info);
+    }
     if spec.job().is_some_and(|it| it.is_one_off) {
         extensions::task::mark_one_off(&mut info.labels);
     }

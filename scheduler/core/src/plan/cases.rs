@@ -305,6 +305,7 @@ impl Case {
         restored.tasks.insert(task.into(), "z".into());
         let holder = self.instance(&"z".into(), "idle");
         let situation = Situation {
+            shutdown: None,
             wait: self.has("waits").then(|| Wait::For(Name::fixed("db"))),
             agents: parse(self.words).find_map(|(word, count)| (word == "agents").then_some(count)),
             draining: with("draining").collect(),

@@ -37,12 +37,17 @@ use model::TaskId;
 
 use crate::proxy::PublishedPort;
 use crate::spec::{Count, Kind, Service};
-use crate::state::{Goal, Instance, Obstacle, Phase, PortFault, Revision, Stage, Uptime, Workload};
+use crate::state::{
+    Failure, Goal, Instance, Obstacle, Phase, PortFault, Revision, Stage, Uptime, Workload,
+};
 use crate::{InstanceId, Name, Timestamp};
 use routes::Routes;
 
 /// The least that is left of a longer timeout after an outage, so that agents can return and tasks be checked.
 const MIN_TIME_AFTER_OUTAGE: Duration = Duration::from_secs(15);
+
+/// Time for which a single instance waits for the machine that has its container's files, before it starts without them.
+pub(crate) const REBOOT_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The facts outside of a workload that its plan depends on.
 #[derive(Debug, PartialEq)]
@@ -61,6 +66,8 @@ pub(crate) struct Situation<'a> {
     pub(crate) volume_obstacles: BTreeMap<&'a InstanceId, Obstacle>,
     /// The destination's host for each instance whose volumes are being copied.
     pub(crate) moving: BTreeMap<&'a InstanceId, &'a str>,
+    /// The end of its single instance, while the machine that has shut down with its files is away.
+    pub(crate) shutdown: Option<&'a Failure>,
     pub(crate) pinning: Pinning<'a>,
     pub(crate) unknown: Unknown<'a>,
     pub(crate) ports: PortFacts<'a>,

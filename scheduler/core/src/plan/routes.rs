@@ -74,7 +74,7 @@ impl<'a> Routes<'a> {
                 routes.contested = Some(PortFault::Taken { port, reason });
                 continue;
             }
-            let receivers = if port.is_loopback {
+            let receivers = if port.is_local() {
                 of_machines.get_or_init(|| choose_on_each_machine(service, situation))
             } else {
                 of_cluster
@@ -315,7 +315,7 @@ fn address(
         .position(|it| it.published().any(|it| it == port)))
     .or_else(|| find(own))
     .or_else(|| versions.find_map(|it| renamed(&it.spec)));
-    if port.is_loopback {
+    if port.is_local() {
         service.loopback_address_of(instance, index?)
     } else {
         service.address_of(instance, index?)

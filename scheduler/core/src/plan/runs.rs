@@ -56,6 +56,7 @@ pub(super) fn plan(workload: &Workload, job: &Job, situation: &Situation<'_>) ->
         if !attempted.contains(&run.number) && plan.is_due(run, job, situation) {
             match (&situation.wait, holder) {
                 _ if situation.unknown.is_asking => plan.obstacle = Some(Obstacle::AskingAgents),
+                (Some(Wait::Image(_)), _) => {}
                 (Some(Wait::For(used)), _) => {
                     plan.obstacle = Some(Obstacle::Dependency(used.clone()))
                 }

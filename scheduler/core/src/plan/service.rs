@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use super::members::{Member, Standing};
 use super::routes::Routes;
-use super::{Launch, Plan, Progress, Situation, StopReason, Successor, stop_order};
+use super::{Launch, Plan, Progress, REBOOT_TIMEOUT, Situation, StopReason, Successor, stop_order};
 use crate::spec::{Count, HostPort, Restart, Service};
 use crate::state::{Goal, Instance, Obstacle, Phase, Revision, Workload};
 use crate::{InstanceId, Timestamp};
@@ -85,6 +85,7 @@ pub(super) fn plan(
     if let Some(obstacle) = planner.obstacle() {
         planner.plan.obstacle = Some(obstacle);
     }
+    planner.await_reboot();
     planner.plan
 }
 
@@ -273,7 +274,29 @@ impl<'a> Planner<'a, '_> {
         {
             plan.give_up.push(instance.id.clone());
         }
-        plan.has_timed_out(since, timeouts.replace_after, situation)
+        let awaits_reboot = self.wanted == 1
+            && instance.config == self.target.config
+            && self.target.spec.task.keeps_files()
+            && !situation.draining.contains(&instance.id);
+        let least = if awaits_reboot {
+            REBOOT_TIMEOUT
+        } else {
+            Duration::ZERO
+        };
+        plan.has_timed_out(since, timeouts.replace_after.max(least), situation)
+    }
+
+    /// Holds the launch back while the machine that has the container's files may be rebooting.
+    fn await_reboot(&mut self) {
+        if let Some(end) = self.situation.shutdown
+            && !self.plan.launch.is_empty()
+            && !self
+                .plan
+                .has_come(end.time + REBOOT_TIMEOUT, self.situation.now)
+        {
+            self.plan.launch.clear();
+            self.plan.obstacle = Some(Obstacle::AgentAway(end.host.clone()));
+        }
     }
 
     /// Returns whether the state of all tasks is known.

@@ -6,12 +6,13 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 const LOOPBACK_PREFIX: &str = "127.0.0.1:";
+const DIRECT_PREFIX: &str = "[::]:";
 const UDP_SUFFIX: &str = "/udp";
 
 /// Separates a container's address from the only machine that reaches it, as in `10.231.0.2:5432@10.0.0.1`.
 const MACHINE_SEPARATOR: char = '@';
 
-/// A port on which proxies listen. Its text is `8000`, `514/udp` or `127.0.0.1:5432`.
+/// A port on which proxies listen. Its text is `8000`, `514/udp`, `127.0.0.1:5432` or `[::]:443`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct PublishedPort {
@@ -21,6 +22,8 @@ pub struct PublishedPort {
     pub protocol: Protocol,
     /// Whether it is open only at 127.0.0.1, and only on the machines that run its instances.
     pub is_loopback: bool,
+    /// Whether it is the IPv6 side of a port with `mode: host`. Containers have only IPv4, so their machine's proxy serves it.
+    pub is_direct: bool,
 }
 
 /// The protocol of a published port.
@@ -49,7 +52,13 @@ impl PublishedPort {
             number,
             protocol: Protocol::Tcp,
             is_loopback: false,
+            is_direct: false,
         }
+    }
+
+    /// Returns whether it is open only on the machines that run its instances.
+    pub const fn is_local(self) -> bool {
+        self.is_loopback || self.is_direct
     }
 
     /// Returns whether it is a TCP port on all agents. Proxies of release 1.12 know no others.
@@ -60,6 +69,7 @@ impl PublishedPort {
     /// Returns the port with the same number and protocol on all agents. A proxy can't listen on both.
     pub(crate) const fn on_all_agents(mut self) -> Self {
         self.is_loopback = false;
+        self.is_direct = false;
         self
     }
 }
@@ -68,6 +78,8 @@ impl fmt::Display for PublishedPort {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let prefix = if self.is_loopback {
             LOOPBACK_PREFIX
+        } else if self.is_direct {
+            DIRECT_PREFIX
         } else {
             ""
         };
@@ -84,7 +96,8 @@ impl FromStr for PublishedPort {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let local = text.strip_prefix(LOOPBACK_PREFIX);
-        let rest = local.unwrap_or(text);
+        let direct = text.strip_prefix(DIRECT_PREFIX);
+        let rest = local.or(direct).unwrap_or(text);
         let (number, protocol) = match rest.strip_suffix(UDP_SUFFIX) {
             Some(number) => (number, Protocol::Udp),
             None => (rest, Protocol::Tcp),
@@ -93,6 +106,7 @@ impl FromStr for PublishedPort {
             number: number.parse()?,
             protocol,
             is_loopback: local.is_some(),
+            is_direct: direct.is_some(),
         })
     }
 }

@@ -228,13 +228,13 @@ impl Reports {
             reports.find_map(|it| machine.unanswered(it, port, listed))
         };
         // A loopback port depends only on the machines of its instances.
-        let machines: Vec<_> = if port.is_loopback {
+        let machines: Vec<_> = if port.is_local() {
             let own = listed.iter().filter_map(|it| split_address(it).1);
             own.map(|it| self.machines.get(it)).collect()
         } else {
             self.machines.values().map(Some).collect()
         };
-        let may_lack_proxy = !port.is_loopback || machines.iter().any(Option::is_none);
+        let may_lack_proxy = !port.is_local() || machines.iter().any(Option::is_none);
         let missing = self.missing.clone().filter(|_| may_lack_proxy);
         let mut machines = machines.into_iter().flatten();
         let fault = machines.clone().find_map(|it| it.fault(port));

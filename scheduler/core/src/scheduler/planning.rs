@@ -171,13 +171,14 @@ impl Scheduler {
         plans::carry_out(store, workload, &plan, turn);
         plans::show(store, &fit, &plan, turn.now);
         let claimer = Claimer {
+            now: turn.now,
             fit: &fit,
             store,
             ports: &self.ports,
             routers: &self.routers,
             failures: &self.failures,
         };
-        let claim_due = claimer.update(&mut self.claims, &plan, turn.now);
+        let claim_due = claimer.update(&mut self.claims, &plan);
         claims::clear_ended(store, &self.claims, name);
         if let Progress::Failed(reason) = &plan.progress {
             self.deployer().fail_version(workload, reason.clone(), turn);

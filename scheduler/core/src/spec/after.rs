@@ -14,6 +14,11 @@ impl Spec {
         self.service().is_some() || self.runs_on_deploy()
     }
 
+    /// Returns whether the stop of its group covers it. A person may work in a one-off container while the group is stopped.
+    pub fn stops_with_group(&self) -> bool {
+        self.job().is_none_or(|job| !job.is_one_off) && !self.runs_on_deploy()
+    }
+
     /// Returns the services and groups that a deployment finishes or starts first.
     pub fn dependencies(&self) -> &[Name] {
         let of_job = self.after_of_job().map_or(&[][..], |it| &it.dependencies);

@@ -20,7 +20,7 @@ impl Task {
 
     /// Returns a hash of its images and commands. The same program can read its data, whatever its settings are.
     pub(crate) fn program_hash(&self) -> u64 {
-        let resolved = self.resolved_image().map(|resolved| &resolved.image.name);
+        let resolved = self.resolved_image().map(|resolved| &resolved.image.id);
         let containers = self
             .containers()
             .iter()

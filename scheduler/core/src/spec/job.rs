@@ -29,6 +29,9 @@ pub struct Job {
     pub resume: bool,
     /// Whether it only runs on request.
     pub disabled: bool,
+    /// Whether `mesos stop` has disabled it, so that `mesos start` enables it again.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub stopped: bool,
     /// Whether a failed run starts the jobs after it, too.
     pub soft_error: bool,
     /// Whether it is placed before other workloads.
@@ -66,6 +69,24 @@ pub struct After {
     pub until_started: BTreeSet<Name>,
 }
 
+impl Job {
+    pub(crate) const fn stop(&mut self) {
+        self.stopped |= !self.disabled;
+        self.disabled = true;
+    }
+
+    pub(crate) const fn start(&mut self) {
+        self.disabled &= !self.stopped;
+        self.stopped = false;
+    }
+
+    /// Takes over whether another version is disabled, and why.
+    pub(crate) const fn keep_state_of(&mut self, other: &Self) {
+        self.disabled = other.disabled;
+        self.stopped = other.stopped;
+    }
+}
+
 impl Default for Job {
     fn default() -> Self {
         Self {
@@ -77,6 +98,7 @@ impl Default for Job {
             concurrent: false,
             resume: false,
             disabled: false,
+            stopped: false,
             soft_error: false,
             high_priority: false,
             arguments: None,

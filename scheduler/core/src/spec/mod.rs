@@ -3,7 +3,6 @@
 mod after;
 mod amounts;
 mod checks;
-mod concealed;
 mod disk;
 mod file;
 mod fingerprint;
@@ -21,6 +20,7 @@ mod task;
 pub mod units;
 mod update;
 mod validate;
+mod values;
 mod volume;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,7 +41,7 @@ pub use pod::{Mount, Pod, PodContainer};
 pub use private_network::PrivateNetwork;
 pub use publish::FIRST_UNPRIVILEGED_PORT;
 pub(crate) use publish::variable_prefix;
-pub use resolved_image::{ImageCheck, ResolvedImage};
+pub use resolved_image::{ImageCheck, ResolvedImage, is_scratch};
 pub use schedule::{Cron, Repeat, Schedule, Times};
 pub use service::{Backoff, Count, KillOrder, Restart, Rollout, Service, Unreachable};
 pub use task::{
@@ -66,8 +66,7 @@ pub struct Spec {
     /// Texts that are stored and shown, but decide nothing, such as a job's `description`. A job's
     /// tasks get `owner` as `CHRONOS_JOB_OWNER`. A key that starts with `/` has a field as it was written.
     pub notes: BTreeMap<String, String>,
-    /// The keys of the short form whose values may be passwords, since they come from a Compose project's variables.
-    /// Lists, differences and pages leave those values out.
+    /// The keys of the parameter `conceal`, which a Compose project sends. See [`Self::conceals_values`].
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub concealed: BTreeSet<String>,
 }
@@ -123,6 +122,11 @@ impl Spec {
             && self.task.engine() == Engine::Any
         {
             container.engine = Engine::Any;
+        }
+        if let Some((own, others)) = self.task.resolved_image().zip(other.task.resolved_image())
+            && own.is_same_image(others)
+        {
+            task.take_image(own);
         }
         task.take_rules(&self.task);
         task.expands_addresses = self.task.expands_addresses;

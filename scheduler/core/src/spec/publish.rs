@@ -115,6 +115,7 @@ impl Port {
                 number: self.publish?,
                 protocol,
                 is_loopback: self.loopback,
+                is_direct: false,
             })
         })
     }

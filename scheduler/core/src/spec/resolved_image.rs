@@ -15,6 +15,7 @@ use super::{
     Checker, DiskChoice, Engine, HealthCheck, Kind, Probe, Spec, Task, UNSIZED_MEGABYTES, Volume,
     VolumeSource,
 };
+use crate::Version;
 
 /// Docker's default for both the interval and the timeout of a check.
 const CHECK_TIME: Duration = Duration::from_secs(30);
@@ -26,12 +27,24 @@ const CHECK_FAILURES: u32 = 3;
 const MAX_VOLUMES: usize = 32;
 const MAX_PATH_BYTES: usize = 200;
 
+/// The folders whose files no program expects to find after a restart. Those below `/tmp` can hold data, as Kafka's does.
+const TEMPORARY_FOLDERS: [&str; 3] = ["/tmp", "/var/tmp", "/dev/shm"];
+
+/// The folders that Linux empties at each boot, with all below them.
+const RUNTIME_FOLDERS: [&str; 2] = ["/run", "/var/run"];
+
 /// An image, and its additions to a definition.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ResolvedImage {
     /// The image.
     pub image: Image,
+    /// The version whose lookup has given its tag this meaning in its group. `None` in the records of release 1.14.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub since: Option<Version>,
+    /// The error of the latest lookup, if an image from an earlier one stands in for the registry's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub registry_error: Option<String>,
     /// The paths of `VOLUME` for which a volume was added.
     pub added_volumes: Vec<String>,
     /// Whether the service's only health check is the image's.
@@ -83,7 +96,30 @@ impl ImageCheck {
     }
 }
 
+impl ResolvedImage {
+    /// Returns whether both have the same files and settings. A registry may have those under several digests.
+    pub fn is_same_image(&self, other: &Self) -> bool {
+        self.image.id == other.image.id
+    }
+}
+
+/// Returns whether the files in an image's `VOLUME` are only scratch files.
+pub fn is_scratch(path: &str) -> bool {
+    let is_above = |folder: &&str| Path::new(path).starts_with(folder);
+    TEMPORARY_FOLDERS.contains(&path) || RUNTIME_FOLDERS.iter().any(is_above)
+}
+
 impl Task {
+    /// Replaces its image by that of another lookup, and keeps the additions.
+    pub(crate) fn take_image(&mut self, found: &ResolvedImage) {
+        if let Some(container) = &mut self.container {
+            let own = container.resolved.get_or_insert_default();
+            own.image.clone_from(&found.image);
+            own.since = found.since;
+            own.registry_error.clone_from(&found.registry_error);
+        }
+    }
+
     /// Returns the image that its tag stood for, once an agent has told it.
     pub fn resolved_image(&self) -> Option<&ResolvedImage> {
         self.container.as_ref()?.resolved.as_deref()
@@ -118,11 +154,15 @@ impl Task {
 }
 
 impl Spec {
-    /// Returns whether a deployment asks an agent for its image. Docker's images and Marathon's rules leave that to each start.
-    pub(crate) fn can_resolve_image(&self) -> bool {
-        self.is_deployed()
-            && self.task.image_like_docker().is_some()
-            && self.task.engine() != Engine::Docker
+    /// Returns whether the scheduler asks an agent for its image. Docker's images, Marathon's rules and a job's `force_pull`
+    /// leave that to each start. A one-off job names the digest itself.
+    pub fn can_resolve_image(&self) -> bool {
+        let Some(container) = self.task.image_like_docker() else {
+            return false;
+        };
+        let is_one_off = self.job().is_some_and(|job| job.is_one_off);
+        container.engine != Engine::Docker
+            && (self.is_deployed() || !(container.force_pull || is_one_off))
     }
 
     /// Returns the definition without its resolved image, and without all that this has added.
@@ -143,25 +183,27 @@ impl Spec {
         Cow::Owned(spec)
     }
 
-    /// Returns the definition with an image. A service also gets the image's check, and a volume for each `VOLUME` if it
-    /// `may_have_volumes`. An addition that would make the definition invalid is left out.
-    pub(crate) fn with_image(&self, image: &Image, may_have_volumes: bool) -> Self {
+    /// Returns the definition with the image of a lookup. A service also gets the image's check, and a volume for each
+    /// `VOLUME` that `needs_volume`. An addition that would make the definition invalid is left out.
+    pub(crate) fn with_image(
+        &self,
+        found: &ResolvedImage,
+        needs_volume: impl Fn(&str) -> bool,
+    ) -> Self {
+        let image = &found.image;
         let mut spec = self.as_written().into_owned();
         let mut resolved = ResolvedImage {
-            image: image.clone(),
+            added_volumes: Vec::new(),
+            has_added_check: false,
             keeps_files: spec.service().is_some_and(|it| it.keeps_files),
-            ..ResolvedImage::default()
+            ..found.clone()
         };
-        let gets_volumes = may_have_volumes && spec.service().is_some();
-        for path in image
-            .volumes
-            .iter()
-            .filter(|_| gets_volumes)
-            .take(MAX_VOLUMES)
-        {
+        for path in image.volumes.iter().take(MAX_VOLUMES) {
             let path = format!("/{}", path.trim_matches('/'));
             let is_plain = path.len() <= MAX_PATH_BYTES && !path.contains(char::is_control);
             if is_plain
+                && spec.service().is_some()
+                && needs_volume(&path)
                 && !spec.task.has_mount_for(&path)
                 && spec.change_if_valid(|it| it.task.add_volume_at(&path))
             {

@@ -94,7 +94,7 @@ pub struct Rollout {
     pub progress_timeout: Option<Duration>,
     /// Whether a failed deployment returns to the latest version that was deployed successfully.
     pub auto_revert: bool,
-    /// Whether it doesn't return once a later version has started on a writable volume.
+    /// Whether it doesn't return once another image or command has started on a writable volume.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub spares_data: bool,
     /// Number of new instances that run beside the old ones until a user promotes them.

@@ -135,7 +135,7 @@ pub struct Container {
     pub engine: Engine,
     /// The Docker image. Only [`Engine::Mesos`] works without one.
     pub image: Option<String>,
-    /// Whether to ask the registry even if the agent has the image: at each deployment and restart if the image is
+    /// Whether to ask the registry even if the group has the tag: at each deployment and restart if the image is
     /// resolved, and otherwise at each start.
     pub force_pull: bool,
     /// Whether it runs as with `docker run --privileged`. Needs [`Engine::Docker`].

@@ -101,11 +101,11 @@ impl Workload {
         })
     }
 
-    /// Returns the entry for the proxies' lists of an instance's port, if that is published on loopback. It has the
+    /// Returns the entry for the proxies' lists of an instance's port, if only its machine publishes that. It has the
     /// container's address on the bridge, which the agent reports before that in the private network.
     pub fn loopback_address_of(&self, instance: &Instance, port: usize) -> Option<String> {
         let port = self.spec_of(instance).task.ports.get(port);
-        let number = port.filter(|it| it.loopback)?.container;
+        let number = port.filter(|it| it.loopback || it.is_direct)?.container;
         let address = authority(instance.addresses.first()?, number);
         Some(local_address(&address, instance.agent.address()))
     }

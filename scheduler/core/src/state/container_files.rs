@@ -26,6 +26,9 @@ pub struct ContainerFiles {
     /// Whether no task has started with them yet, so that nothing is in them.
     #[serde(default)]
     pub is_blank: bool,
+    /// Whether their agent has ended that task for a shutdown or a drain.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_interrupted: bool,
 }
 
 impl Workload {
@@ -48,6 +51,17 @@ impl Workload {
     ) -> impl Iterator<Item = (&FilesId, &ContainerFiles)> {
         let all = self.container_files.iter();
         all.filter(move |(_, it)| !self.uses(it) && self.suits(it, revision))
+    }
+
+    /// Records that an agent has ended a task, whose files stay there.
+    pub(crate) fn interrupt_files(&mut self, task: &TaskId) {
+        let mut all = self.container_files.iter();
+        let own = all.find(|(_, files)| files.task_id == *task && !files.is_blank);
+        if let Some(id) = own.map(|(id, _)| id.clone())
+            && let Some(files) = self.container_files.get_mut(&id)
+        {
+            files.was_interrupted = true;
+        }
     }
 
     /// Returns whether a restart is replacing tasks whose files their successors need.

@@ -32,7 +32,7 @@ pub struct Gates {
 /// The reason why a version waits for an image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ImageGate {
-    /// Its tag is new. An image that an agent has under it will do.
+    /// Its image is new to it. If its group lacks the tag and the registry fails, an agent's stored image will do.
     Find,
     /// The registry may have a newer image. If not, the instances stay unless something else has changed.
     Refresh,

@@ -13,6 +13,7 @@ mod instance;
 mod network;
 mod restored;
 mod runs;
+mod tags;
 mod uptime;
 mod versions;
 mod volume;

@@ -112,7 +112,7 @@ impl Workload {
         // A rollback neither pauses nor resumes.
         let mut present = self.spec().clone();
         if let Kind::Job(present) = &mut present.kind {
-            present.disabled = job.disabled;
+            present.keep_state_of(job);
         }
         *spec != present
     }

@@ -451,13 +451,14 @@ impl Workload {
         }
     }
 
-    /// Returns whether a version other than the stable one may have changed the data in its volumes.
+    /// Returns whether another program than the stable version's may have changed the data in its volumes.
     pub fn has_unproven_data(&self) -> bool {
         let stable = self.stable.and_then(|it| self.revisions.get(&it));
-        let mut later = self
-            .volume_holders()
-            .filter(|it| stable.is_none_or(|stable| stable.config != it.config));
-        later.any(|it| self.spec_of(it).task.writes_to_volumes())
+        let proven = stable.map(|stable| stable.spec.task.program_hash());
+        self.volume_holders().any(|instance| {
+            let task = &self.spec_of(instance).task;
+            task.writes_to_volumes() && Some(task.program_hash()) != proven
+        })
     }
 
     /// Returns whether the version that should run has an instance on each agent.

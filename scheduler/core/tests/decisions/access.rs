@@ -492,3 +492,28 @@ fn a_service_whose_volumes_are_outside_the_quota_needs_that_rule_too() {
         "from before its team",
     );
 }
+
+#[test]
+fn private_values_are_for_those_who_may_change_the_service() {
+    let mut cluster = Cluster::new(1);
+    for group in ["shop", "db"] {
+        let password = EnvValue::Text(format!("secret of {group}"));
+        let spec = web(|task| task.env.extend([("PASSWORD".to_owned(), password)]));
+        cluster.deploy(put(&format!("{group}/web"), spec));
+    }
+    let seen = |is_private: bool| {
+        let groups =
+            |names: &[&str]| json!([{"principals": {"type": "ANY"}, "groups": {"values": names}}]);
+        let rights = rights(json!({
+            "permissive": false,
+            "private_values": is_private,
+            "view_groups": groups(&["shop", "db"]),
+            "change_groups": groups(&["shop"]),
+        }));
+        let state = rights.visible_state(Arc::new(cluster.scheduler.state().clone()));
+        let text = format!("{state:?}");
+        ["secret of shop", "secret of db"].map(|value| text.contains(value))
+    };
+    assert_eq!(seen(true), [true, false]);
+    assert_eq!(seen(false), [true, true]);
+}

@@ -10,7 +10,7 @@ use scheduler_core::request::{Refusal, Request};
 use scheduler_core::spec::{Job, Trigger};
 use scheduler_core::state::{JobTrouble, Obstacle, RunResult};
 
-use crate::cluster::{Cluster, job, name, put};
+use crate::cluster::{Cluster, job, name, put, service};
 use crate::group_volumes::trigger;
 use crate::jobs::{each_minute, results};
 use crate::restored::restore_records;
@@ -129,6 +129,25 @@ fn no_launch_erases_the_memory_of_an_agent_that_is_silent_at_first() {
     cluster.loses_recalls = false;
     cluster.pass(20);
     assert_eq!(starts(&cluster, "job"), [1, 2, 3, 4, 5]);
+}
+
+/// A known failure: see tests/sim/known-failures.json.
+#[test]
+#[should_panic(expected = "each run must start once")]
+fn an_older_state_is_noticed_although_its_first_leader_has_launched_and_died() {
+    let (mut cluster, export) = with_three_later_runs(0);
+    cluster.records = export;
+    cluster.loses_recalls = true;
+    cluster.restart_after(Duration::from_secs(1));
+    cluster.deploy(put("web", service("web", 2, |_| {})));
+    cluster.loses_recalls = false;
+    cluster.restart_after(Duration::from_secs(1));
+    cluster.pass(60);
+    assert_eq!(
+        starts(&cluster, "job"),
+        [1, 2, 3, 4, 5],
+        "each run must start once"
+    );
 }
 
 #[test]

@@ -27,6 +27,7 @@ impl Registry {
     pub(crate) fn push(&mut self, tag: &str, digest: &str) -> &mut Image {
         let image = self.tags.entry(tag.to_owned()).or_default();
         image.name = format!("{tag}@{digest}");
+        image.id = format!("id of {}", image.name);
         image
     }
 

@@ -7,14 +7,16 @@ use extensions::images::{FilesId, HealthCheck, Test, Timing};
 use messages::v1::{TaskInfo, TaskState};
 use scheduler_core::Input;
 use scheduler_core::request::{Change, Request};
-use scheduler_core::spec::{Container, Count, Engine, ImageRules, Restart, Service, Spec};
+use scheduler_core::spec::{
+    Container, Count, Engine, EnvValue, ImageRules, Restart, Service, Spec,
+};
 use scheduler_core::state::{Obstacle, Outcome};
 
 use crate::cluster::{Cluster, name, put, service};
 use crate::registry::Registry;
 use crate::routers;
 
-fn cluster(agents: usize) -> Cluster {
+pub(crate) fn cluster(agents: usize) -> Cluster {
     let mut cluster = Cluster::new(agents);
     cluster.descriptions = Some(Default::default());
     cluster.registry = Some(Registry::default());
@@ -22,11 +24,16 @@ fn cluster(agents: usize) -> Cluster {
     cluster
 }
 
-fn registry(cluster: &mut Cluster) -> &mut Registry {
+pub(crate) fn registry(cluster: &mut Cluster) -> &mut Registry {
     cluster.registry.as_mut().unwrap()
 }
 
-fn with_image(tag: &str, command: &str, count: u32, change: impl FnOnce(&mut Service)) -> Spec {
+pub(crate) fn with_image(
+    tag: &str,
+    command: &str,
+    count: u32,
+    change: impl FnOnce(&mut Service),
+) -> Spec {
     let mut spec = service(command, count, change);
     spec.task.container = Some(Container {
         engine: Engine::Mesos,
@@ -42,16 +49,16 @@ fn app(tag: &str, command: &str, count: u32) -> Change {
     put("app", with_image(tag, command, count, |_| {}))
 }
 
-fn image(task: &TaskInfo) -> &str {
+pub(crate) fn image(task: &TaskInfo) -> &str {
     let mesos = task.container.as_ref().unwrap().mesos.as_ref().unwrap();
     &mesos.image.as_ref().unwrap().docker.as_ref().unwrap().name
 }
 
-fn images(cluster: &Cluster) -> Vec<&str> {
+pub(crate) fn images(cluster: &Cluster) -> Vec<&str> {
     cluster.running.values().map(image).collect()
 }
 
-fn files(cluster: &Cluster) -> BTreeSet<(String, FilesId)> {
+pub(crate) fn files(cluster: &Cluster) -> BTreeSet<(String, FilesId)> {
     let of = |task: &TaskInfo| {
         let settings = ImageSettings::parse(image_settings::label(task.labels.as_ref()).unwrap());
         (
@@ -62,7 +69,7 @@ fn files(cluster: &Cluster) -> BTreeSet<(String, FilesId)> {
     cluster.running.values().map(of).collect()
 }
 
-fn outcome(cluster: &mut Cluster, changes: Vec<Change>) -> Outcome {
+pub(crate) fn outcome(cluster: &mut Cluster, changes: Vec<Change>) -> Outcome {
     let deployment = cluster.change(changes).unwrap().deployment.unwrap();
     let outcome = cluster.finish(&deployment.id, |_| {});
     cluster.pass(10);
@@ -255,25 +262,36 @@ fn an_images_volume_lasts_through_versions_and_its_check_runs() {
 }
 
 #[test]
-fn a_version_that_has_started_on_a_volume_is_not_reverted() {
-    for has_volume in [true, false] {
+fn only_another_program_that_has_started_on_a_volume_is_not_reverted() {
+    for (has_volume, is_same_program) in [(true, false), (true, true), (false, false)] {
         let cluster = &mut cluster(1);
-        registry(cluster)
-            .push("app:1", "a")
-            .volumes
-            .extend(has_volume.then(|| "/data".to_owned()));
+        let volume = has_volume.then(|| "/data".to_owned());
+        registry(cluster).push("app:1", "a").volumes.extend(volume);
         let spec = |command| {
-            put(
-                "app",
-                with_image("app:1", command, 1, |it| it.rollout.spares_data = true),
-            )
+            with_image("app:1", command, 1, |service| {
+                service.rollout.spares_data = true
+            })
         };
-        cluster.deploy(spec("one"));
-        let failed = outcome(cluster, vec![spec("crash")]);
-        assert!(
-            matches!(failed, Outcome::Failed { reverted_by, .. } if reverted_by.is_none() == has_volume)
-        );
-        assert_eq!(cluster.count("one"), usize::from(!has_volume));
+        cluster.deploy(put("app", spec("one")));
+        let mut next = spec(if is_same_program { "one" } else { "two" });
+        let typo = EnvValue::Text("typo".to_owned());
+        next.task.env.insert("SETTING".to_owned(), typo);
+        let deployment = cluster.start(put("app", next));
+        let failed = loop {
+            let is_new = |task: &&TaskInfo| task.task_id != cluster.launched[0].task_id;
+            if let Some(task) = cluster.running.values().find(is_new) {
+                cluster.end(&task.task_id.value.clone(), TaskState::TaskFailed);
+            }
+            cluster.pass(1);
+            let state = cluster.scheduler.state();
+            if let Some((_, outcome)) = &state.deployment(&deployment).unwrap().end {
+                break outcome.clone();
+            }
+        };
+        let Outcome::Failed { reverted_by, .. } = failed else {
+            panic!("{failed:?}");
+        };
+        assert_eq!(reverted_by.is_some(), is_same_program || !has_volume);
     }
 }
 

@@ -26,6 +26,7 @@ pub fn update(old: &Workload, new: &mut Spec, now: Timestamp) {
     let (is_as_shown, disabled) = (posted.trigger == shown_job.trigger, posted.disabled);
     keep_unchanged(posted, shown_job, stored);
     posted.disabled = disabled;
+    posted.stopped &= disabled;
     if !is_as_shown && let Some(schedule) = begun_again(old, posted, now) {
         posted.trigger = Trigger::Schedule(schedule);
     }

@@ -160,10 +160,7 @@ pub(crate) fn differences(old: &[File], new: &[File]) -> Vec<String> {
                 "replaced. Your new, changed and removed files will change the data in its volume",
             );
         } else if before.content != file.content && file.changes == FileChanges::Kept {
-            note(
-                file,
-                "changed. Files that you have removed, or that the program has changed, stay in its volume",
-            );
+            note(file, "changed. Its volume gets all of the changes, or none");
         } else if before.content != file.content {
             note(file, "changed");
         }

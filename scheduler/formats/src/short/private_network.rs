@@ -94,6 +94,26 @@ impl Definitions {
         warnings.take(MAX_FINDINGS).collect()
     }
 
+    /// Takes the definitions out of further networks that don't exist, with a warning. `state` must have the networks of
+    /// other teams, too.
+    pub fn leave_missing_networks(&mut self, state: &State) {
+        for guest in &mut self.workloads {
+            let Some(network) = &mut guest.spec.task.private_network else {
+                continue;
+            };
+            let is_missing = |group: &mut Name| !state.networks.contains_key(group);
+            for group in network.further.extract_if(.., is_missing) {
+                let message = format!(
+                    "has no effect, because the network of '{group}' does not exist: deploy the front with \
+                     `mesos deploy --project-name {group}`, and then this project again"
+                );
+                let path = "networks".to_owned();
+                self.warnings
+                    .push(guest.origins.locate(&Problem { path, message }));
+            }
+        }
+    }
+
     /// Returns a warning for each name that means two services in the networks of a guest. `state` must have the
     /// networks of other teams, too.
     pub fn contested_names(&self, state: &State) -> Vec<Finding> {

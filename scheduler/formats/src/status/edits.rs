@@ -38,10 +38,22 @@ pub enum EditEffect {
 }
 
 impl Edit {
-    /// Compares a definition with the stored one. `pulls` tells whether the request asks for newer images.
+    /// Compares a definition with the stored one. `pulls` tells whether the request asks for a newer image under its tag.
     pub fn new(Definition { name, spec, .. }: &Definition, state: &State, pulls: bool) -> Self {
-        let image = spec.task.image_like_docker().filter(|_| spec.is_deployed());
-        let differences = (state.workload(name)).map(|old| Difference::between(old.spec(), spec));
+        let image = spec
+            .task
+            .image_like_docker()
+            .filter(|_| spec.can_resolve_image());
+        let differences = state.workload(name).map(|old| {
+            let own = old.spec().task.resolved_image().filter(|_| !pulls);
+            let of_group = image.and_then(|_| state.image_of_tag(name, spec.task.image()?));
+            let images = own
+                .zip(of_group)
+                .filter(|_| old.spec().task.image() == spec.task.image());
+            let mut all = Difference::between(old.spec(), spec);
+            all.extend(images.and_then(|(own, of_group)| Difference::of_images(own, of_group)));
+            all
+        });
         let effect = match &differences {
             None if spec.job().is_some() => EditEffect::NewJob,
             None if spec.is_pod() => EditEffect::NewPod,

@@ -105,7 +105,7 @@ pub(super) fn advice(fault: &PortFault) -> String {
             "The program behind port {port} must listen on the number in `container`, or else on $PORT0, and not only \
              on 127.0.0.1. If it does, see docs/operate/firewalls.md."
         ),
-        PortFault::Unanswered { port, host, .. } if port.is_loopback => format!(
+        PortFault::Unanswered { port, host, .. } if port.is_local() => format!(
             "The firewall of {host} must let the machine itself reach its containers: see docs/operate/firewalls.md."
         ),
         PortFault::Unanswered { host, .. } => format!(

@@ -220,7 +220,9 @@ fn launches(waiting: &Waiting, needs_offer: bool, now: Timestamp) -> Vec<String>
 
 fn runs(workload: &Workload, job: &Job, now: Timestamp) -> Vec<String> {
     let (runs, mut reasons) = (&workload.runs, Vec::new());
-    if job.disabled {
+    if job.stopped {
+        reasons.push("It is stopped. `mesos start` enables it again.".to_owned());
+    } else if job.disabled {
         reasons.push("It is disabled.".to_owned());
     }
     let delayed = runs.active.iter().filter(|it| it.not_before > now);

@@ -201,7 +201,7 @@ pub(super) fn job_summary(workload: &Workload, job: &Job, now: Timestamp) -> (Su
         None => {}
     }
     if job.disabled {
-        parts.push("disabled".to_owned());
+        parts.push(if job.stopped { "stopped" } else { "disabled" }.to_owned());
     } else if let Some(next) = runs.next {
         parts.push_timed("", &format!("next run in {}", rough(next.since(now))));
     }

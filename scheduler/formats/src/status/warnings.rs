@@ -4,6 +4,7 @@ use std::path::{Component, Path};
 
 use scheduler_core::spec::{
     Command, Engine, EnvValue, Fetch, FileContent, HostPort, Network, Task, Volume, VolumeSource,
+    is_scratch,
 };
 use scheduler_core::state::{ExposedPort, Instance, Workload};
 
@@ -61,10 +62,41 @@ pub(super) fn of_unresolved_image(workload: &Workload) -> Option<String> {
         && workload.gates.image.is_none();
     let reason = (workload.current.unresolved.as_deref())
         .or(lacks_files.then_some("it has not been looked up for the running instances"))?;
+    if spec.job().is_some() {
+        return Some(format!(
+            "Each run takes the image that its agent has under the tag, because the lookup has failed: {reason}. `mesos deploy --pull` tries again."
+        ));
+    }
     Some(format!(
         "Its image is not fixed, and `keep_files`, VOLUME and HEALTHCHECK don't apply, because {reason}. `mesos restart {}` tries again.",
         scheduler_core::shell_word(workload.name.as_str())
     ))
+}
+
+/// Returns a sentence if its image may be older than the registry's.
+pub(super) fn of_stored_image(workload: &Workload) -> Option<String> {
+    let error = workload
+        .spec()
+        .task
+        .resolved_image()?
+        .registry_error
+        .as_ref()?;
+    Some(format!(
+        "It has an image that was pulled earlier, because the lookup has failed: {error}. `mesos deploy --pull` tries again."
+    ))
+}
+
+/// Returns the paths of `VOLUME` for which the current version has a volume, and the one before it had none.
+pub(super) fn added_volumes(workload: &Workload) -> Vec<String> {
+    let mut revisions = workload.revisions.values().rev();
+    let mut next = || {
+        let image = revisions.next()?.spec.task.resolved_image();
+        image.map(|image| image.added_volumes.as_slice())
+    };
+    let current = next().unwrap_or_default();
+    let before = next().unwrap_or_default();
+    let added = current.iter().filter(|path| !before.contains(path));
+    added.cloned().collect()
 }
 
 /// Returns a sentence for each volume that the previous version had from its image, and that the current one lacks.
@@ -91,7 +123,7 @@ fn lost_volume(task: &Task, path: &str) -> Option<String> {
     let mounts = || task.volumes.iter().map(|it| Path::new(&it.path));
     // A `tmpfs` says that the files need not last.
     let tmpfs = task.image_settings.tmpfs.keys().map(Path::new);
-    if mounts().chain(tmpfs).any(|it| it == Path::new(path)) {
+    if is_scratch(path) || mounts().chain(tmpfs).any(|mount| mount == Path::new(path)) {
         return None;
     }
     let danger = match mounts().find(|it| Path::new(path).starts_with(it)) {

@@ -49,7 +49,7 @@ impl Admission<'_> {
         let mut next = self.next_version(name, self.with_known_image(name, spec), edits)?;
         let is_new =
             old.is_none_or(|it| it.current.config != next.config || has_unfinished_rollout(it));
-        let image = images::gate_of(&next, is_new, edits);
+        let image = images::gate_of(old, &next, is_new, edits);
         // Its instances count as outdated until the lookup shows whether the image has changed.
         if image == Some(ImageGate::Refresh) {
             next.config = next.version;
@@ -70,19 +70,27 @@ impl Admission<'_> {
             let message = "a service with one instance on each agent can't be scaled";
             return Err(invalid(name, "count", message));
         }
-        let scale = |it: &mut Service| (it.count, it.stopped) = (Count::Fixed(count), None);
-        self.change_service(name, scale, edits)
-    }
-
-    pub(super) fn change_service(
-        &self,
-        name: &Name,
-        change: impl FnOnce(&mut Service),
-        edits: &mut Edits,
-    ) -> Checked {
         let mut spec = self.store.service(name)?.spec().clone();
         if let Kind::Service(service) = &mut spec.kind {
-            change(service);
+            service.count = Count::Fixed(count);
+            service.stopped = None;
+        }
+        self.next_version(name, spec, edits)
+    }
+
+    /// Stops or starts a service or job.
+    pub(super) fn switch(&self, name: &Name, should_run: bool, edits: &mut Edits) -> Checked {
+        let mut spec = self.store.existing(name)?.spec().clone();
+        if spec.runs_on_deploy() {
+            return Err(Refusal::Conflict(format!(
+                "'{name}' runs only in deployments, so there is nothing to stop or start"
+            )));
+        }
+        match &mut spec.kind {
+            Kind::Service(service) if should_run => service.start(),
+            Kind::Service(service) => service.stop(),
+            Kind::Job(job) if should_run => job.start(),
+            Kind::Job(job) => job.stop(),
         }
         self.next_version(name, spec, edits)
     }
@@ -335,7 +343,7 @@ pub(crate) fn keep_scale(earlier: &mut Spec, present: &Spec) {
                 earlier.stop();
             }
         }
-        (Kind::Job(earlier), Kind::Job(present)) => earlier.disabled = present.disabled,
+        (Kind::Job(earlier), Kind::Job(present)) => earlier.keep_state_of(present),
         _ => {}
     }
 }

@@ -21,6 +21,8 @@ pub(crate) struct Edits {
     pub(crate) gates: BTreeMap<Name, Gates>,
     /// The workloads that the request names, even without a difference.
     pub(crate) named: BTreeSet<Name>,
+    /// Those that it stops.
+    pub(crate) stopped: BTreeSet<Name>,
     /// Those that return to an earlier version.
     pub(crate) rolled_back: BTreeSet<Name>,
     /// The removed workloads whose volumes are destroyed.
@@ -33,11 +35,18 @@ pub(crate) struct Edits {
     pub(crate) needs_deployment: bool,
     /// Whether its definitions and restarts look for newer images.
     pub(crate) pulls_images: bool,
+    /// The tags for which they do so in any case.
+    pub(crate) pulled_tags: BTreeSet<String>,
     /// The service ports that were requested or assigned.
     pub(crate) ports: BTreeSet<u16>,
 }
 
 impl Edits {
+    /// Returns whether the request looks for a newer image under a tag.
+    pub(crate) fn pulls(&self, tag: &str) -> bool {
+        self.pulls_images || self.pulled_tags.contains(tag)
+    }
+
     /// Returns the definition that a workload has after the edits.
     pub(crate) fn spec<'a>(&'a self, state: &'a State, name: &Name) -> Option<&'a Spec> {
         match self.workloads.get(name) {

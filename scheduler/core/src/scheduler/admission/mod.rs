@@ -20,12 +20,13 @@ use std::time::Duration;
 
 use super::parts::{Agents, Ports, Settings, Store};
 use crate::request::{Change, Refusal};
-use crate::spec::{Problem, Service};
+use crate::spec::Problem;
 use crate::state::{Group, Stage, Workload};
 use crate::{Name, Timestamp};
 
 pub(super) use definition::{keep_scale, version_with_same_instances};
 pub(super) use edits::Edits;
+pub(super) use images::with_image;
 pub(super) use publishing::protect_proxy;
 
 /// Maximum number of services and jobs together, and of groups.
@@ -47,6 +48,7 @@ impl Admission<'_> {
             version: now.max(self.store.version + Duration::from_millis(1 + u64::from(restarts))),
             needs_deployment: changes.is_empty(),
             pulls_images: changes.contains(&Change::PullImages),
+            pulled_tags: changes.iter().filter_map(Change::pulled_tag).collect(),
             ports: self.requested_ports(&changes),
             ..Edits::default()
         };
@@ -81,20 +83,17 @@ impl Admission<'_> {
                 edits.wiped_groups.insert(group);
                 return Ok(());
             }
-            Change::PullImages => return Ok(()),
+            Change::PullImages | Change::PullTag(_) => return Ok(()),
             Change::Put { name, spec, expect } => {
                 (Some(self.put(&name, *spec, expect, edits)?), name)
             }
             Change::Scale(name, count) => (Some(self.scale(&name, count, edits)?), name),
             Change::Restart(name) => (Some(self.restart(&name, edits)?), name),
-            Change::Stop(name) => (
-                Some(self.change_service(&name, Service::stop, edits)?),
-                name,
-            ),
-            Change::Start(name) => (
-                Some(self.change_service(&name, Service::start, edits)?),
-                name,
-            ),
+            Change::Stop(name) => {
+                edits.stopped.insert(name.clone());
+                (Some(self.switch(&name, false, edits)?), name)
+            }
+            Change::Start(name) => (Some(self.switch(&name, true, edits)?), name),
             Change::Rollback(name, to) => {
                 (Some(self.roll_back(&name, to, |_, _| {}, edits)?), name)
             }

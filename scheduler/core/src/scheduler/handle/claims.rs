@@ -17,7 +17,7 @@ use crate::scheduler::parts::{
     Agents, Failures, KnownAgent, ListState, OpenClaims, Ports, Routers, Settings, Store,
 };
 use crate::scheduler::situation::fit::Fit;
-use crate::scheduler::situation::pinning;
+use crate::scheduler::situation::{home, pinning};
 use crate::spec::{HostPort, Operator, Resources, Task};
 use crate::state::{Agent, Obstacle, Owner, Revision};
 use crate::{Name, Timestamp};
@@ -38,16 +38,13 @@ pub(crate) struct Claimer<'a> {
     pub(crate) ports: &'a Ports,
     pub(crate) routers: &'a Routers,
     pub(crate) failures: &'a Failures,
+    pub(crate) now: Timestamp,
 }
 
 impl Claimer<'_> {
     /// Replaces a workload's claims by those of its plan. Returns the time at which they are due, if they are not yet.
-    pub(crate) fn update(
-        &self,
-        open: &mut OpenClaims,
-        plan: &Plan,
-        now: Timestamp,
-    ) -> Option<Timestamp> {
+    pub(crate) fn update(&self, open: &mut OpenClaims, plan: &Plan) -> Option<Timestamp> {
+        let now = self.now;
         let (workload, name) = (self.fit.workload, &self.fit.workload.name);
         let per_agent = plan.revision.as_ref().filter(|_| workload.is_per_agent());
         open.set_per_agent(name, per_agent.map(|it| needs_of(&it.spec.task)));
@@ -96,9 +93,12 @@ impl Claimer<'_> {
         };
         let mut placing =
             Placing::new(workload, revision, |it| agents.is_draining(it), &reputation);
-        let is_sound = |agent: &AgentId| reputation(agent).failures == 0;
-        let only = pinning::agents_for(self.store, agents, workload, task, is_sound);
-        placing.constraints.confine(only);
+        home::direct(
+            &mut placing,
+            (self.store, agents),
+            (workload, revision),
+            self.now,
+        );
         let able: Vec<_> = agents
             .all_usable()
             .filter(|it| self.can_run(revision, it))

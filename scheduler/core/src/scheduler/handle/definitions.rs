@@ -27,6 +27,10 @@ pub(crate) fn apply(store: &mut Store, mut edits: Edits, turn: &mut Turn<'_, '_>
     for group in &edits.wiped_groups {
         volume_requests::destroy_in_group(store, group);
     }
+    for name in &edits.stopped {
+        // This fails for a service, whose plan stops its instances.
+        let _ = runs::kill_all(store, name, &StopReason::RunKilled, turn);
+    }
     let names: Vec<_> = edits.workloads.keys().cloned().collect();
     for (name, next) in edits.workloads {
         let Some(mut revision) = next else {
@@ -99,7 +103,10 @@ fn redefined(
     workload.gates.kept_count = kept_count;
     workload.stage = match (&next.spec.kind, workload.stage) {
         (Kind::Job(_), _) if !runs => {
-            workload.gates = Gates::default();
+            workload.gates = Gates {
+                image: workload.gates.image.filter(|_| !next.spec.is_deployed()),
+                ..Gates::default()
+            };
             Stage::Done
         }
         (Kind::Job(_), former) => Stage::Waiting {

@@ -53,9 +53,6 @@ impl<'a> TaskEnd<'a> {
         instance: &'a Instance,
         mut update: TerminalUpdate,
     ) -> Self {
-        if update.stage != LaunchStage::MayHaveRun {
-            update.message = workload.spec_of(instance).conceal_in(&update.message);
-        }
         if instance.is_known_to_have_started() {
             update.stage = LaunchStage::MayHaveRun;
         }
@@ -157,6 +154,10 @@ impl<'a> TaskEnd<'a> {
                 time: turn.now,
                 version: instance.version,
             });
+        }
+        let is_by_cluster = matches!(self.cause, EndCause::Lost | EndCause::NotLaunched);
+        if is_by_cluster && self.update.is_interruption && self.update.is_from_agent {
+            workload.interrupt_files(&instance.task_id);
         }
         let Some(job) = self.workload.spec().job() else {
             return self.count_for_service(workload, turn.now);

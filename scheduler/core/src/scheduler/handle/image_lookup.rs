@@ -6,15 +6,15 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use extensions::Extension;
-use extensions::images::{Image, Login, Mode, Outcome};
+use extensions::images::{Login, Mode, Outcome};
 
 use crate::Timestamp;
 use crate::access::Identity;
 use crate::placement::Constraints;
 use crate::scheduler::Turn;
 use crate::scheduler::parts::{Agents, ImageRequests, ListState, Question, Reply, Settings, Store};
-use crate::spec::Engine;
-use crate::state::{Agent, Workload};
+use crate::spec::{Engine, ResolvedImage};
+use crate::state::{Agent, ImageGate, Workload};
 
 /// Maximum number of agents that are asked for one image, and of those whose answer is no image.
 const MAX_ASKED: usize = 8;
@@ -30,7 +30,7 @@ const LIST_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) enum Finding {
     /// It goes on. The text says how far it is.
     Waiting(String),
-    Found(Image),
+    Found(Box<ResolvedImage>),
     /// No agent can tell, so each start takes what the tag stands for then. The text says why, unless Docker runs it.
     Unresolved(Option<String>),
     Failed(String),
@@ -45,9 +45,22 @@ pub(super) struct Lookup<'a> {
 }
 
 impl<'a> Lookup<'a> {
-    /// Takes the next step. `mode` says whether a stored image will do.
-    pub(super) fn advance(&mut self, mode: Mode, turn: &mut Turn<'_, '_>) -> Finding {
-        match self.find(mode, turn) {
+    /// Takes the next step. `found` is the image that the same request has found for another member with this tag.
+    pub(super) fn advance(
+        &mut self,
+        gate: ImageGate,
+        found: Option<&ResolvedImage>,
+        turn: &mut Turn<'_, '_>,
+    ) -> Finding {
+        let of_group = self.workload.spec().task.resolved_image();
+        let finding = match found.or(of_group.filter(|_| gate == ImageGate::Find)) {
+            Some(_) if self.agents.list_state() == ListState::Pending => {
+                Finding::Waiting("once the master answers".to_owned())
+            }
+            Some(image) => Finding::Found(Box::new(image.clone())),
+            None => self.find(gate, turn),
+        };
+        match finding {
             Finding::Found(image) => self.pull(image, turn),
             // The new version would lose the volumes that the image has given the old one.
             Finding::Unresolved(Some(reason)) if self.serves_resolved_image() => {
@@ -73,7 +86,7 @@ impl<'a> Lookup<'a> {
         agent.release.is_none() && known.is_some_and(|it| it.resources.is_none())
     }
 
-    fn find(&mut self, mode: Mode, turn: &mut Turn<'_, '_>) -> Finding {
+    fn find(&mut self, gate: ImageGate, turn: &mut Turn<'_, '_>) -> Finding {
         let unresolved = |reason: String| Finding::Unresolved(Some(reason));
         let (capable, old): (Vec<_>, Vec<_>) = (self.candidates().into_iter())
             .partition(|it| it.has(Extension::ResolvedImages) == Some(true));
@@ -107,8 +120,20 @@ impl<'a> Lookup<'a> {
         let (mut refusals, mut silent, mut has_hope) = (Vec::new(), None, false);
         for agent in capable.into_iter().take(MAX_ASKED) {
             let host = &agent.host;
-            match self.ask(agent, name, mode, turn) {
-                Reply::Answered(Outcome::Found(image)) => return Finding::Found(image),
+            let (reply, registry_error) = match self.ask(agent, name, Mode::Refresh, turn) {
+                Reply::Answered(Outcome::Failed(error)) if gate == ImageGate::Find => {
+                    (self.ask(agent, name, Mode::Find, turn), Some(error))
+                }
+                reply => (reply, None),
+            };
+            match reply {
+                Reply::Answered(Outcome::Found(image)) => {
+                    return Finding::Found(Box::new(self.dated(ResolvedImage {
+                        image,
+                        registry_error,
+                        ..ResolvedImage::default()
+                    })));
+                }
                 Reply::Answered(Outcome::Pending(text)) => return waiting(host, &text),
                 Reply::Answered(Outcome::Failed(reason)) => {
                     refusals.push(Some(format!("on {host}: {reason}")))
@@ -137,6 +162,16 @@ impl<'a> Lookup<'a> {
         }
     }
 
+    /// Records since when the tag has stood for a found image.
+    fn dated(&self, mut found: ResolvedImage) -> ResolvedImage {
+        let tag = self.workload.spec().task.image().unwrap_or_default();
+        found.since = match self.store.image_of_tag(&self.workload.name, tag) {
+            Some(known) if known.is_same_image(&found) => known.since,
+            _ => Some(self.workload.current.version),
+        };
+        found
+    }
+
     /// Returns the agents that could run it. Those of its instances come first, since they have the image that runs.
     fn candidates(&self) -> Vec<&'a Agent> {
         let own = self.own_agents();
@@ -163,7 +198,8 @@ impl<'a> Lookup<'a> {
             .collect()
     }
 
-    fn pull(&mut self, image: Image, turn: &mut Turn<'_, '_>) -> Finding {
+    fn pull(&mut self, found: Box<ResolvedImage>, turn: &mut Turn<'_, '_>) -> Finding {
+        let image = &found.image;
         let spec = self.workload.spec();
         let stops_first = spec.service().is_some_and(|it| {
             it.rollout.min_healthy < 1.0
@@ -186,7 +222,7 @@ impl<'a> Lookup<'a> {
                 | Reply::Hopeless => {}
             }
         }
-        open.unwrap_or(Finding::Found(image))
+        open.unwrap_or(Finding::Found(found))
     }
 
     fn ask(&mut self, agent: &Agent, image: &str, mode: Mode, turn: &mut Turn<'_, '_>) -> Reply {
@@ -212,12 +248,7 @@ impl<'a> Lookup<'a> {
             .as_ref()
             .and_then(|it| self.store.secrets.get(it));
         let login = secret.map(|it| Login(it.value.0.to_vec()));
-        match self.requests.ask(address, &question, login, turn) {
-            Reply::Answered(Outcome::Failed(reason)) => {
-                Reply::Answered(Outcome::Failed(self.workload.spec().conceal_in(&reason)))
-            }
-            reply => reply,
-        }
+        self.requests.ask(address, &question, login, turn)
     }
 }
 

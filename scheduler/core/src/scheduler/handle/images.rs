@@ -1,17 +1,16 @@
 //! The first gate of a deployment. Its new versions wait until the images of all are found, and fail together if one isn't.
-//! So a wrong tag stops nothing.
+//! So a wrong tag stops nothing. A job that no deployment runs has this gate, too, and its runs wait for it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use extensions::images::Mode;
 use model::TaskId;
 
 use super::Deployer;
 use super::image_lookup::{Finding, Lookup};
 use crate::scheduler::Turn;
-use crate::scheduler::admission::version_with_same_instances;
-use crate::scheduler::parts::{Agents, ImageRequests, Store};
+use crate::scheduler::admission::{version_with_same_instances, with_image};
+use crate::scheduler::parts::{Agents, ImageRequests, Settings, Store};
 use crate::state::{Gates, ImageGate, Revision, Stage, Workload};
 use crate::{DeploymentId, Name};
 
@@ -23,18 +22,16 @@ impl Deployer<'_> {
         requests: &mut ImageRequests,
         turn: &mut Turn<'_, '_>,
     ) {
-        let mut by_deployment = BTreeMap::<DeploymentId, Vec<Arc<Workload>>>::new();
+        let mut by_deployment = BTreeMap::<Option<DeploymentId>, Vec<Arc<Workload>>>::new();
         for workload in self.store.awaiting_images() {
-            let waiting = workload
-                .deployment
-                .clone()
-                .map(|it| by_deployment.entry(it).or_default());
-            waiting
-                .into_iter()
-                .for_each(|it| it.push(Arc::clone(workload)));
+            let waiting = by_deployment.entry(workload.deployment.clone());
+            waiting.or_default().push(Arc::clone(workload));
         }
+        let jobs = by_deployment.remove(&None).into_iter().flatten();
         let mut progress = BTreeMap::new();
-        for workloads in by_deployment.into_values() {
+        // The members of a group that one request has given the same tag get the same image.
+        let mut found = BTreeMap::new();
+        for workloads in by_deployment.into_values().chain(jobs.map(|job| vec![job])) {
             let mut findings = Vec::new();
             for workload in &workloads {
                 let mut lookup = Lookup {
@@ -44,8 +41,21 @@ impl Deployer<'_> {
                     requests,
                     workload,
                 };
-                let mode = workload.gates.image.and_then(ImageGate::mode);
-                findings.push((&**workload, mode.map(|it| lookup.advance(it, turn))));
+                let group = workload.name.group().unwrap_or(workload.name.clone());
+                let tag = workload.spec().task.image().map(str::to_owned);
+                let gate = workload.gates.image;
+                let key = (
+                    workload.current.version,
+                    group,
+                    tag,
+                    gate == Some(ImageGate::Find),
+                );
+                let gate = gate.filter(|gate| *gate != ImageGate::Others);
+                let finding = gate.map(|gate| lookup.advance(gate, found.get(&key), turn));
+                if let Some(Finding::Found(image)) = &finding {
+                    found.insert(key, (**image).clone());
+                }
+                findings.push((&**workload, finding));
             }
             self.conclude(&findings, &mut progress, turn);
         }
@@ -60,7 +70,7 @@ impl Deployer<'_> {
         turn: &mut Turn<'_, '_>,
     ) {
         let failure = findings.iter().find_map(|(it, finding)| match finding {
-            Some(Finding::Failed(reason)) => Some((&it.name, reason)),
+            Some(Finding::Failed(reason)) if it.deployment.is_some() => Some((&it.name, reason)),
             _ => None,
         });
         if let Some((name, reason)) = failure {
@@ -85,25 +95,31 @@ impl Deployer<'_> {
         }
         if progress.len() == before {
             for (workload, finding) in findings {
-                let may_have_volumes = !self.settings.role_of(self.store, &workload.name).is_any();
-                pass(self.store, workload, finding.as_ref(), may_have_volumes);
+                pass(self.store, self.settings, workload, finding.as_ref());
             }
         }
     }
 }
 
 /// Completes a version with its image, and opens the gate.
-fn pass(store: &mut Store, old: &Workload, finding: Option<&Finding>, may_have_volumes: bool) {
+fn pass(store: &mut Store, settings: &Settings, old: &Workload, finding: Option<&Finding>) {
     let (mut workload, mut revision) = (old.clone(), Revision::clone(&old.current));
-    match finding {
-        Some(Finding::Found(image)) => {
-            revision.spec = revision.spec.with_image(image, may_have_volumes)
+    let known = revision.spec.task.resolved_image().cloned();
+    match (finding, known) {
+        (Some(Finding::Found(image)), _) => {
+            revision.spec = with_image(store, settings, &old.name, &revision.spec, image);
         }
-        Some(Finding::Unresolved(reason)) => {
+        // Only a job gets here after a failure. Its runs go on with what there is.
+        (Some(Finding::Failed(reason)), Some(mut known)) => {
+            known.registry_error = Some(reason.clone());
+            revision.spec.task.take_image(&known);
+        }
+        (Some(Finding::Failed(reason)), None) => revision.unresolved = Some(reason.clone()),
+        (Some(Finding::Unresolved(reason)), _) => {
             revision.spec = revision.spec.as_written().into_owned();
             revision.unresolved.clone_from(reason);
         }
-        _ => {}
+        (Some(Finding::Waiting(_)) | None, _) => {}
     }
     let may_keep_instances = workload.gates.image.take() == Some(ImageGate::Refresh);
     if may_keep_instances && revision.spec.service().is_some() {
@@ -117,9 +133,15 @@ fn pass(store: &mut Store, old: &Workload, finding: Option<&Finding>, may_have_v
     if serving.is_some() {
         workload.gates = Gates::default();
     }
-    match serving.filter(|it| it.spec == revision.spec && old.stable == Some(it.version)) {
+    let unchanged = if revision.spec.is_deployed() {
+        serving.filter(|serving| old.stable == Some(serving.version))
+    } else {
+        old.revisions.values().nth_back(1)
+    };
+    match unchanged.filter(|former| former.spec == revision.spec) {
         // There is no newer image. Repeated deployments must not push the versions for a rollback out of the history.
         Some(unchanged) => {
+            workload.revisions.remove(&revision.version);
             (workload.current, workload.stage) = (Arc::clone(unchanged), Stage::Done)
         }
         None => {
@@ -153,16 +175,6 @@ pub(crate) fn release_files(store: &mut Store, requests: &mut ImageRequests, nam
             .and_then(|it| it.container_files.remove(&id));
         if let Some(agent) = files.and_then(|it| it.address) {
             requests.release(agent, id);
-        }
-    }
-}
-
-impl ImageGate {
-    fn mode(self) -> Option<Mode> {
-        match self {
-            Self::Find => Some(Mode::Find),
-            Self::Refresh | Self::RefreshAndRestart => Some(Mode::Refresh),
-            Self::Others => None,
         }
     }
 }

@@ -134,6 +134,8 @@ impl<'a> Launcher<'a> {
         room: &mut Room,
         turn: &mut Turn<'_, '_>,
     ) {
+        let following = self.store.following_group(name, revision);
+        let revision = following.as_ref().unwrap_or(revision);
         let run = self.count_launch(name, before.run);
         let id_time = run.as_ref().map_or(turn.now, |run| run.due.max(turn.now));
         let launches = self.next_launch_number(name, before, &room.agent, turn.now);
@@ -335,6 +337,7 @@ impl<'a> Launcher<'a> {
             task_id: instance.task_id.clone(),
             version: revision.version,
             is_blank,
+            was_interrupted: false,
         };
         workload.container_files.insert(id.clone(), files);
         Some(id)

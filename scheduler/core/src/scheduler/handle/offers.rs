@@ -17,7 +17,7 @@ use crate::scheduler::parts::{
     Agents, Demand, Failures, KnownAgent, LaunchQueue, ListState, Settings,
 };
 use crate::scheduler::situation::fit::LIST_AGE;
-use crate::scheduler::situation::pinning;
+use crate::scheduler::situation::home;
 use crate::scheduler::{Effect, Timer, Turn};
 use crate::spec::Task;
 use crate::state::{Shortage, State, Workload};
@@ -206,9 +206,11 @@ impl<'a> RoleOffers<'a> {
         if !demand.launches.is_empty() && self.awaits_list(store, workload, task) {
             retry_at(turn.now + LIST_DELAY, turn);
         } else {
-            let is_sound = |agent: &AgentId| reputation(agent).failures == 0;
-            let only = pinning::agents_for(store, self.agents, workload, task, is_sound);
-            placing.constraints.confine(only);
+            let cluster = (&**store, self.agents);
+            if let Some(time) = home::direct(&mut placing, cluster, (workload, &revision), turn.now)
+            {
+                retry_at(time, turn);
+            }
             self.avoid_broken_agents(&mut placing, failures, workload, turn);
             self.spread(launcher, &mut placing, name, demand, turn);
         }

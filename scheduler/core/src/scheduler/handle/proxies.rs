@@ -49,6 +49,7 @@ fn is_up_to_date(store: &Store, settings: &Settings, ports: &Ports) -> bool {
     let task = service(store).map(|it| &it.spec().task);
     let present = task.map(|it| (it.resources.cpus, it.user.as_deref()));
     present == Some((config.cpus, user(store, config, ports)))
+        && task.is_some_and(|task| task.env.contains_key(proxy::IPV6_VARIABLE) == config.has_ipv6)
         && store.secrets.contains_key(&proxy::name())
 }
 

@@ -18,7 +18,8 @@ use crate::{Name, Timestamp};
 pub(crate) fn start_unless_waiting(store: &mut Store, name: &Name, now: Timestamp) -> Option<Wait> {
     let workload = store.workloads.get(name)?;
     let Stage::Waiting { since, .. } = workload.stage else {
-        return None;
+        // The runs of a job that no deployment runs only wait for its image.
+        return workload.gates.image.map(|_| Wait::Image(String::new()));
     };
     let current = Arc::clone(&workload.current);
     // Start no run without a deployment: it isn't recorded yet, or it has failed.

@@ -68,7 +68,9 @@ impl KnownAgent {
                 .filter(|it| roles.iter().any(|role| it.is_allocatable_to(role)));
             let mut used = Resources::from_proto_lossy(&listed.allocated_resources);
             used.unallocate();
-            let free = (total.clone() - &used).filter(|it| volume_of(it).is_none());
+            let free = (total.clone() - &used).filter(|resource| {
+                volume_of(resource).is_none() && !resource.has_reservation_labels()
+            });
             let used_volumes = used
                 .iter()
                 .filter_map(Resource::persistence_id)

@@ -1,6 +1,7 @@
 //! Gathers the input of a workload's plan from the parts of the state. It changes nothing.
 
 pub(super) mod fit;
+pub(super) mod home;
 pub(super) mod pinning;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,7 +64,9 @@ pub(super) fn gather<'a>(
     {
         successors.extend(pinning.against_successor(old).map(|it| (&old.id, it)));
     }
+    let shutdown = home::awaited_shutdown(agents, workload, workload.serving());
     Situation {
+        shutdown: shutdown.filter(|end| agents.active(&end.agent_id).is_none()),
         wait: wait.or_else(|| new_used_service(store, workload).map(Wait::For)),
         agents: count_agents(agents, workload),
         draining: select(&|it| agents.is_draining(&it.agent.id)),

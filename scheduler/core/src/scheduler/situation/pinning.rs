@@ -167,18 +167,17 @@ pub(crate) fn missing_megabytes(state: &State, name: &Name, task: &Task) -> f64 
 ///
 /// The first task of connected consumers decides for all of them. So it takes an agent that satisfies the constraints of
 /// all, and has room for all, as far as there is one.
-pub(crate) fn agents_for(
+pub(super) fn agents_for(
     state: &State,
     agents: &Agents,
     workload: &Workload,
     task: &Task,
-    is_sound: impl Fn(&AgentId) -> bool,
+    is_able: impl Fn(&KnownAgent) -> bool,
 ) -> Option<BTreeSet<AgentId>> {
     task.group_volumes().next()?;
     if let Some((_, copy)) = state.pinned_by(workload, task) {
         return Some([copy.agent.id.clone()].into());
     }
-    let is_able = |it: &KnownAgent| is_sound(&it.agent.id) && it.has_room(task);
     best_agents(state, agents, &state.connected(workload), is_able)
 }
 

@@ -235,6 +235,7 @@ impl Service {
             number,
             protocol: self.protocol,
             is_loopback: self.is_private,
+            is_direct: false,
         })
     }
 

@@ -5,6 +5,7 @@ use std::io::{self, Cursor};
 use std::path::PathBuf;
 
 use agent::{Answer, ArchiveStream, FolderChange, FolderState, Packer, VolumeFiles};
+use extensions::image_settings::{LeftFiles, ListedUpload};
 use futures_util::future::LocalBoxFuture;
 use serde_json::json;
 use tokio::io::Join;
@@ -50,6 +51,10 @@ impl Volumes {
 }
 
 impl VolumeFiles for Volumes {
+    fn compare(&self, _: PathBuf, _: ListedUpload) -> Answer<Option<LeftFiles>> {
+        Box::pin(async { Err("simulated volumes have no files".to_owned()) })
+    }
+
     fn inspect(&self, folder: PathBuf) -> Answer<Option<FolderState>> {
         self.later(false, |disk| {
             let exists = disk.folders().contains(&folder);

@@ -156,8 +156,9 @@ impl Store {
         let (workload, index) = (self.state.workloads.get(name), &mut self.references);
         let is_per_agent = workload.is_some_and(|it| it.is_per_agent());
         set_member(&mut index.per_agent, name, is_per_agent);
-        let awaits_image =
-            workload.is_some_and(|it| it.gates.image.is_some() && it.deployment.is_some());
+        let awaits_image = workload.is_some_and(|it| {
+            it.gates.image.is_some() && (it.deployment.is_some() || !it.spec().is_deployed())
+        });
         set_member(&mut index.awaiting_images, name, awaits_image);
         let used = workload.map(|it| used_services(it)).unwrap_or_default();
         let changed = set_references(&mut index.used, &mut index.users, name, used);
