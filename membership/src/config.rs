@@ -149,6 +149,9 @@ pub fn recommended(machine: &Machine) -> Vec<File> {
     if machine.is_server() && machine.has(defaults::SCHEDULER_PORT) {
         files.push(flag("scheduler", "port", &SCHEDULER_PORT.to_string()));
     }
+    if machine.is_server() && machine.has(defaults::PUBLISH_IPV6) {
+        files.push(flag("scheduler", "publish_ipv6", "true"));
+    }
     if machine.is_server() && machine.has(defaults::PREEMPTION) {
         files.push(flag("master", "preemption", "true"));
     }

@@ -11,7 +11,14 @@ use crate::teams::{PROXY_USER, Teams, id, role, rules, user};
 /// Returns the files for the daemons' flags. The rules come first, so that they hold once the scheduler has a role.
 pub(crate) fn files(grant: &Grant) -> [File; 3] {
     let teams = &grant.teams;
-    let rules = rules(teams, &grant.acts_as, &grant.unix_users);
+    let mut rules = rules(teams, &grant.acts_as, &grant.unix_users);
+    if let Some(rules) = rules.as_object_mut()
+        && grant
+            .defaults
+            .contains(crate::defaults::PRIVATE_VALUES.name)
+    {
+        rules.insert("private_values".to_owned(), true.into());
+    }
     let by_group = |value: fn(&str) -> String| {
         Vec::from_iter(teams.keys().map(|team| format!("{team}={}", value(team)))).join(",")
     };

@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use daemon::flags::{Flags, Program};
-use messages::v1::{self, Label, Offer, TaskInfo};
+use messages::v1::{self, Label, Offer, TaskInfo, TaskStatus};
 use model::AgentId;
 use model::uploads::Upload;
 use scheduler_batch::batch_log::Record;
@@ -176,6 +176,10 @@ impl Plan for Commands {
 
     fn needs(&self) -> Vec<&Needs> {
         self.command_needs().into_iter().collect()
+    }
+
+    fn updated(&mut self, status: &TaskStatus) -> bool {
+        self.task_updated(status)
     }
 
     fn ended(&mut self, task: &Task, end: &Ended, now: Duration) {

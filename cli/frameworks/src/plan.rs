@@ -5,7 +5,7 @@ use std::error::Error;
 use std::time::Duration;
 
 use daemon::flags::{Flag, Flags, Program};
-use messages::v1::{self, Label, Offer, TaskInfo};
+use messages::v1::{self, Label, Offer, TaskInfo, TaskStatus};
 use model::AgentId;
 use scheduler_batch::batch_log::Record;
 use scheduler_batch::{Circumstances, Ended, Needs, Run, Tally, Task, Tasks};
@@ -148,6 +148,11 @@ pub trait Plan:
 
     /// Returns whether a task is about to be replaced. Such tasks don't count for spreading.
     fn is_leaving(&self, _task: &Task) -> bool {
+        false
+    }
+
+    /// Learns from any status of a known task. Returns whether the plan must be stored again.
+    fn updated(&mut self, _status: &TaskStatus) -> bool {
         false
     }
 

@@ -19,6 +19,9 @@ const MAX_CLOCK_DIFFERENCE: Duration = Duration::from_secs(60);
 const EARLIEST_TIME: Duration = Duration::from_secs(1_767_225_600);
 /// The starts of the names of interfaces for containers, which lead to no other machine.
 const LOCAL_INTERFACES: [&str; 6] = ["docker", "br-", "cni", "mesos", "podman", "virbr"];
+/// The folders in which an agent looks for CNI plugins by default, and those with a system's programs.
+const CNI_FOLDERS: &str = "/opt/cni/bin:/usr/lib/cni:/usr/libexec/cni";
+const SYSTEM_FOLDERS: &str = "/usr/local/sbin:/usr/sbin:/sbin:/usr/bin";
 
 pub(crate) fn is_root(command: &str) -> Result<()> {
     match nix::unistd::geteuid().is_root() {
@@ -133,6 +136,25 @@ pub(crate) fn isolation() -> Result<()> {
     };
     files::user(TASK_USER).map_err(advice)?;
     Ok(())
+}
+
+/// Returns a warning if this machine lacks the programs with which containers get a network of their own.
+pub(crate) fn bridge_programs() -> Option<String> {
+    let is_in = |folders: &str, name: &str| {
+        folders
+            .split(':')
+            .any(|folder| Path::new(folder).join(name).exists())
+    };
+    let plugins = ["bridge", "host-local", "portmap"].into_iter();
+    let mut missing: Vec<_> = plugins.filter(|name| !is_in(CNI_FOLDERS, name)).collect();
+    missing.extend((!is_in(SYSTEM_FOLDERS, "iptables")).then_some("iptables"));
+    (!missing.is_empty()).then(|| {
+        format!(
+            "warning: this machine lacks {}, so it can't run Compose projects or images with ports of their own. {}",
+            list(missing),
+            model::abilities::BRIDGE_ADVICE
+        )
+    })
 }
 
 /// Checks that a machine which belongs to no cluster has neither a configuration nor a state that it would lose.

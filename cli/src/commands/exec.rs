@@ -56,6 +56,9 @@ pub(crate) struct Exec {
     /// `docker compose run` does. It also starts on a full disk.
     #[arg(long)]
     new: bool,
+    /// Passes the command to the image's entry point. Without a command, runs the image's own.
+    #[arg(long)]
+    entrypoint: bool,
 }
 
 /// Prints what a running task writes from now on.
@@ -68,8 +71,13 @@ pub(crate) struct Attach {
 impl Exec {
     /// Returns the exit status of the command.
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<u8, Box<dyn Error>> {
-        if let Some(flag) = self.command.first().filter(|it| it.starts_with('-')) {
-            let suggestion = did_you_mean(flag, ["--tty", "--no-tty", "--user", "--new"]);
+        if let Some(flag) = self.command.first().filter(|word| word.starts_with('-'))
+            && !self.entrypoint
+        {
+            let suggestion = did_you_mean(
+                flag,
+                ["--tty", "--no-tty", "--user", "--new", "--entrypoint"],
+            );
             return Err(format!(
                 "There is no flag {flag}. `mesos exec --help` lists the flags{suggestion}"
             )
@@ -100,12 +108,21 @@ impl Exec {
             container: parent,
         }: Target,
     ) -> Result<u8, Box<dyn Error>> {
-        if self.user.is_some() && !Extension::SessionUsers.is_in(&release) {
-            let since = Extension::SessionUsers.since();
-            return Err(format!(
-                "--user needs an agent of Mesos {since} or later, and the task's has {release}"
-            )
-            .into());
+        for (is_given, flag, extension) in [
+            (self.user.is_some(), "--user", Extension::SessionUsers),
+            (
+                self.entrypoint,
+                "--entrypoint",
+                Extension::SessionEntrypoints,
+            ),
+        ] {
+            if is_given && !extension.is_in(&release) {
+                let since = extension.since();
+                return Err(format!(
+                    "{flag} needs an agent of Mesos {since} or later, and the task's has {release}"
+                )
+                .into());
+            }
         }
         let container = ContainerId {
             value: Node::offline(World::Real).uuid().to_string(),
@@ -130,16 +147,18 @@ impl Exec {
         container: ContainerId,
         terminal: Option<Mode>,
     ) -> Result<u8, Box<dyn Error>> {
-        let mut words = self.command.clone();
-        if words.is_empty() {
-            words.push("/bin/sh".to_owned());
-        }
+        let program = self.command.first().map_or("/bin/sh", String::as_str);
         let mut command = CommandInfo {
             shell: Some(false),
-            value: words.first().cloned(),
-            arguments: words,
+            value: Some(program.to_owned()),
+            arguments: self.command.clone(),
             ..CommandInfo::default()
         };
+        if self.entrypoint {
+            extensions::session::use_entrypoint(&mut command);
+        } else if self.command.is_empty() {
+            command.arguments.push(program.to_owned());
+        }
         if let Some(user) = &self.user {
             extensions::session::set_user(&mut command, user);
         }

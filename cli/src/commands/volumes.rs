@@ -27,6 +27,7 @@ use self::create::Create;
 use self::list::{list, list_as_json};
 use self::moving::Move;
 use self::name::VolumeName;
+pub(super) use self::name::client_of;
 use super::operator::ONLY_LISTS_HAVE_JSON;
 use super::own_team::resolve_volume;
 use crate::output::hints::quote;

@@ -54,9 +54,19 @@ pub const TEAM_SHARES: NewDefault = NewDefault {
     name: "team-shares",
     effect: "Teams get default limits, can't grow above their disk quota, and preempt for their fair shares.",
 };
+/// Logins that only read get no passwords.
+pub const PRIVATE_VALUES: NewDefault = NewDefault {
+    name: "private-values",
+    effect: "Only those who may change a service read its variables, files, commands and checks.",
+};
+/// Sites can be reached over IPv6.
+pub const PUBLISH_IPV6: NewDefault = NewDefault {
+    name: "publish-ipv6",
+    effect: "Published ports also open on IPv6, so check the firewall. The proxy restarts.",
+};
 
 /// All defaults of this release.
-pub const ALL: [NewDefault; 8] = [
+pub const ALL: [NewDefault; 10] = [
     PROXY_USER,
     SCHEDULER_PORT,
     TASK_HOMES,
@@ -65,6 +75,8 @@ pub const ALL: [NewDefault; 8] = [
     DISK_RESERVE,
     PREEMPTION_GRACE,
     TEAM_SHARES,
+    PRIVATE_VALUES,
+    PUBLISH_IPV6,
 ];
 
 /// Returns the defaults of a new cluster.

@@ -123,6 +123,9 @@ impl<P: Plan> SchedulerActor for Framework<P> {
 
 impl<P: Plan> Framework<P> {
     fn apply(&mut self, status: &TaskStatus, context: &mut Context<'_, Self>) {
+        if self.state.plan.updated(status) && self.change(context, |_, _| ()).is_none() {
+            return;
+        }
         let end = self.state.apply_update(status, context.wall_time());
         if P::IS_BATCH {
             // Only ends are stored: the next process learns the other states by reconciliation.

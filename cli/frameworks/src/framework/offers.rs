@@ -133,6 +133,7 @@ impl<P: Plan> Framework<P> {
         };
         let fits = |it: &Offer| {
             Room::of(it, &self.role)
+                .without_labelled_reservations()
                 .take(run.needs.resources())
                 .is_some()
         };

@@ -52,7 +52,9 @@ impl<P: Plan> State<P> {
         now: Duration,
     ) -> Assignment {
         let placement = |offer| Placement {
-            room: Room::of(offer, role).with_turn(turn),
+            room: Room::of(offer, role)
+                .without_labelled_reservations()
+                .with_turn(turn),
             offer,
             runs: Vec::new(),
         };

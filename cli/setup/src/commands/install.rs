@@ -63,6 +63,9 @@ impl Options {
         machine.runs_agent &= !self.no_agent;
         if machine.runs_agent {
             checks::isolation()?;
+            if let Some(warning) = checks::bridge_programs() {
+                super::say(&warning);
+            }
         }
         machine.name = self.name.clone().or(machine.name.take());
         self.check_settings(machine)?;

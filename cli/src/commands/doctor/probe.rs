@@ -70,6 +70,8 @@ pub(super) struct Metrics {
     pub(super) disk_pressure: Option<f64>,
     #[serde(rename = "containerizer/mesos/cni/forwarding_off")]
     pub(super) forwarding_off: Option<f64>,
+    #[serde(rename = "containerizer/mesos/cni/bridge_programs_missing")]
+    pub(super) bridge_programs_missing: Option<f64>,
     #[serde(rename = "scheduler/state_unusable")]
     pub(super) state_unusable: Option<f64>,
     #[serde(rename = "master/frameworks_connected")]

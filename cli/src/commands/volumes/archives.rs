@@ -187,13 +187,17 @@ impl Import {
             }
             None => None,
         };
+        let owners = source.owners;
         if let Some(target) = target {
-            return self.create(scheduler, target, source).await;
+            self.create(scheduler, target, source).await?;
+            owners.explain();
+            return Ok(());
         }
         self.refuse_size()?;
         let (volume, usage) = find_stopped(&self.name, &of_services, own, cluster).await?;
         refuse_data(&volume.title, usage, self.replace)?;
         source.import(&volume, usage, self.replace).await?;
+        owners.explain();
         print_text(&format!(
             "Imported '{}' into {}.\n",
             self.file.display(),

@@ -187,3 +187,14 @@ pub(super) fn select<'a>(
     }
     Ok(found)
 }
+
+/// Returns a client for a scheduler's copy.
+pub(crate) async fn client_of(
+    cluster: &Cluster,
+    copy: &VolumeStatus,
+) -> Result<VolumeClient, Box<dyn Error>> {
+    Ok(VolumeName::unique(copy.id.as_str())
+        .find(cluster)
+        .await?
+        .client)
+}

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::Method;
 use scheduler_formats::status::{DeploymentStatus, Receipt, Status};
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{sleep, timeout};
 
 use crate::commands::operator::POLL_INTERVAL;
@@ -62,6 +63,8 @@ impl<'a> Pause<'a> {
 
     /// Stops the services, each before those that it depends on. `remedy` is the start of the advice for a killed command.
     pub(super) async fn stop(&self, remedy: &str) -> Result<(), Box<dyn Error>> {
+        // Once a signal has a handler, it no longer ends the process. So a lost terminal leaves nothing stopped.
+        drop(signal(SignalKind::hangup())?);
         if !self.is_empty() {
             note(&format!(
                 "If this command is killed, {remedy} the services with:{}",

@@ -4,17 +4,20 @@ use std::error::Error;
 use std::fs::File;
 use std::io::{self, BufWriter, IsTerminal as _, Write};
 use std::os::fd::AsFd as _;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::thread;
 
 use bytes::Bytes;
 use client::agent_client::AgentError;
 use http::StatusCode;
+use rustix::process::geteuid;
 use tokio::sync::mpsc;
 use transfers::{MAX_RECORD_BYTES, Usage};
 
 use super::copying::{self, MAX_WAITING, Progress, report_special_files, size};
 use super::name::FoundVolume;
+use crate::output::note;
 
 /// The file name that stands for standard input or output.
 pub(super) const STANDARD_STREAM: &str = "-";
@@ -25,6 +28,18 @@ pub(super) struct Source {
     archive: Option<File>,
     /// The size of the archive, unless it is in a pipe.
     length: Option<u64>,
+    pub(super) owners: Owners,
+}
+
+/// The users to whom the imported files will belong.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Owners {
+    /// Those that they had in a volume.
+    Exported,
+    /// That of the first task. They now belong to the person who imports them, whose ID means nothing there.
+    FirstTask,
+    /// Those with the same numbers.
+    Numbers,
 }
 
 /// Passes what is written to it on in pieces, no faster than they are taken.
@@ -48,15 +63,31 @@ impl Source {
                 path.to_owned(),
                 metadata.is_file().then_some(metadata.len()),
             );
+            let is_export = archives::volume::is_export(&file);
             return Ok(Self {
+                owners: if is_export || length.is_none() {
+                    Owners::Exported
+                } else {
+                    Owners::Numbers
+                },
                 path,
                 archive: Some(file),
                 length,
             });
         }
         let contents = archives::volume::measure(&path.join(".")).map_err(unreadable)?;
+        // The folder itself is an entry.
+        if contents.entries <= 1 {
+            return Err(format!("'{}' is empty. Nothing has changed.", path.display()).into());
+        }
         report_special_files(contents);
+        let is_own = metadata.uid() == geteuid().as_raw();
         Ok(Self {
+            owners: if is_own {
+                Owners::FirstTask
+            } else {
+                Owners::Numbers
+            },
             path: path.to_owned(),
             archive: None,
             length: Some(contents.archive_bytes),
@@ -100,6 +131,9 @@ impl Source {
             let mut output = BufWriter::with_capacity(MAX_RECORD_BYTES, Pieces(sender.clone()));
             let written = match self.archive {
                 Some(mut archive) => io::copy(&mut archive, &mut output).map(drop),
+                None if self.owners == Owners::FirstTask => {
+                    archives::volume::pack_ownerless(&self.path.join("."), &mut output)
+                }
                 None => archives::volume::pack(&self.path.join("."), &mut output),
             };
             if let Err(error) = written.and_then(|()| output.flush()) {
@@ -108,6 +142,21 @@ impl Source {
             }
         });
         pieces
+    }
+}
+
+impl Owners {
+    /// Says who can write to the files, unless they are as they were.
+    pub(super) fn explain(self) {
+        let owners = match self {
+            Self::Exported => return,
+            Self::FirstTask => "The files get the user of the first task that mounts them",
+            Self::Numbers => "The files keep the numbers of their owners",
+        };
+        note(&format!(
+            "{owners}. If a program runs as another user and can't write there, change the owner with \
+             `mesos exec --new --user root SERVICE -- chown -R USER PATH`."
+        ));
     }
 }
 

@@ -6,7 +6,6 @@ use std::fmt::Write as _;
 use client::cluster::{Cluster, ClusterError};
 use extensions::ends::{Cause, Exit, Limit, TaskEnd};
 use messages::v1::{Task, TaskState};
-use model::concealed::{hide_settings, is_launch_error, shown_status};
 use model::task_reason;
 use model::task_state::TaskStateExt as _;
 use scheduler_formats::status::FailureStatus;
@@ -52,8 +51,8 @@ pub(super) async fn explain_task(cluster: &Cluster, task: &Task) -> Result<Strin
         Some(name) => format!("Task '{name}'\n"),
         None => format!("Task '{}' ({})\n", task.name, task.task_id.value),
     };
-    match task.statuses.last().map(|it| shown_status(task, it)) {
-        Some(status) => writeln!(text, "{}", polish(&task_reason::describe(&status)))?,
+    match task.statuses.last() {
+        Some(status) => writeln!(text, "{}", polish(&task_reason::describe(status)))?,
         None => writeln!(text, "{}.", task_reason::state_text(task.state()))?,
     }
     let end = task.statuses.last().map(TaskEnd::of);
@@ -169,11 +168,7 @@ async fn last_errors(cluster: &Cluster, task: &Task, file: &str) -> Result<Strin
     let lines: Vec<_> = data.lines().filter(|line| !is_log(line)).collect();
     let last = lines.get(lines.len().saturating_sub(STDERR_LINES)..);
     let last = last.unwrap_or_default().iter();
-    let has_not_started = task.statuses.last().is_some_and(is_launch_error);
-    let lines = last.map(|line| match has_not_started || line.starts_with(PULLING) {
-        true => format!("  {}\n", hide_settings(line, task)),
-        false => format!("  {line}\n"),
-    });
+    let lines = last.map(|line| format!("  {line}\n"));
     Ok(lines.collect())
 }
 

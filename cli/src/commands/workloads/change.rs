@@ -79,6 +79,9 @@ pub(crate) struct Remove {
     /// Confirms that the data in its persistent volumes is destroyed.
     #[arg(long)]
     destroy_volumes: bool,
+    /// Leaves the volumes. A deployment under the same names gets them back.
+    #[arg(long, conflicts_with = "destroy_volumes")]
+    keep_volumes: bool,
     /// Doesn't ask about the results of batches that nobody has collected.
     #[arg(long)]
     yes: bool,
@@ -231,22 +234,18 @@ impl Remove {
         let loses_data =
             |it: &&Status| it.has_volumes && (route == "groups" || !it.has_only_group_volumes);
         let mut with_data = all.iter().filter(loses_data);
-        if let Some(status) = with_data.find(|it| it.batch.is_none() && !self.destroy_volumes) {
+        let has_decided = self.destroy_volumes || self.keep_volumes;
+        if let Some(status) = with_data.find(|status| status.batch.is_none() && !has_decided) {
             let is_shared = status.has_only_group_volumes || status.is_volume;
             let name = if is_shared {
-                &name.to_string()
+                name.as_str()
             } else {
                 &status.name
             };
-            let mut message = format!(
-                "Removing '{name}' destroys the data in its persistent volumes: add --destroy-volumes."
-            );
-            if is_shared {
-                message += " Removing its services and jobs one by one keeps the data.";
-            } else if !status.is_job {
-                message += &format!(" `mesos stop {}` stops it and keeps the data.", quote(name));
-            }
-            return Err(message.into());
+            return Err(format!(
+                "Removing '{name}' destroys the data in its persistent volumes: add --destroy-volumes, or --keep-volumes."
+            )
+            .into());
         }
         batch::confirm_removal(&in_group, self.yes)?;
         if all.iter().any(|it| it.batch.is_some()) {
@@ -255,14 +254,22 @@ impl Remove {
                 batch.cancel(scheduler.cluster).await?;
             }
         }
+        let (method, route) = if self.keep_volumes {
+            (Method::POST, "retire")
+        } else {
+            (Method::DELETE, route)
+        };
         let path = format!("{route}/{name}?force=true");
-        let receipt: Receipt = scheduler.call(Method::DELETE, &path, Bytes::new()).await?;
+        let receipt: Receipt = scheduler.call(method, &path, Bytes::new()).await?;
         for batch in all.iter().filter(|it| it.batch.is_some()) {
             secret::remove_all(scheduler, &detached::secret_prefix(&batch.name)).await?;
         }
         batch::remove(scheduler, &in_group).await?;
         self.watch.follow(scheduler, receipt.deployment).await?;
-        (all.iter()).try_for_each(|it| print_text(&format!("Removed {}\n", it.shown_name())))
+        let mut removed = all
+            .iter()
+            .filter(|status| !(status.is_volume && self.keep_volumes));
+        removed.try_for_each(|status| print_text(&format!("Removed {}\n", status.shown_name())))
     }
 }
 

@@ -28,10 +28,10 @@ pub(crate) struct Deploy {
     /// Shows what would change, and changes nothing.
     #[arg(long)]
     dry_run: bool,
-    /// Looks for newer images under the same tags.
-    #[arg(long)]
-    pull: bool,
-    /// Also removes the files in volumes that mounted folders no longer have, and replaces those that a program has changed.
+    /// Looks for newer images under the same tags. With a service or job, only under its tag.
+    #[arg(long, value_name = "NAME", num_args = 0..=1, require_equals = true, default_missing_value = "")]
+    pull: Option<String>,
+    /// Applies a mounted folder's changes even if that removes files in its volume, or replaces those that a program has changed.
     #[arg(long)]
     replace_files: bool,
     #[command(flatten)]
@@ -112,6 +112,22 @@ impl Deploy {
         sources
     }
 
+    /// Returns the value of the API's parameter `pull`.
+    fn pull_parameter(&self, sources: &Sources) -> Result<String, String> {
+        let Some(wanted) = self.pull.as_deref().filter(|name| !name.is_empty()) else {
+            return Ok(self.pull.is_some().to_string());
+        };
+        let found = sources.parse()?;
+        let mut names = found
+            .workloads
+            .iter()
+            .map(|definition| definition.name.as_str());
+        let name = names.find(|name| *name == wanted || name.ends_with(&format!("/{wanted}")));
+        let unknown =
+            || format!("--pull names '{wanted}', which is no service or job of this deployment.");
+        Ok(format!("/{}", name.ok_or_else(unknown)?))
+    }
+
     /// Posts definitions. A refusal names their places in `sources`.
     async fn submit(
         &self,
@@ -121,13 +137,14 @@ impl Deploy {
         is_dry_run: bool,
     ) -> Result<Receipt, Box<dyn Error>> {
         let mut path = format!(
-            "workloads?force=true&dryRun={is_dry_run}&pull={}",
-            self.pull
+            "workloads?force=true&dryRun={is_dry_run}&pull={}&optionalNetworks={}",
+            self.pull_parameter(sources)?,
+            sources.has_optional_networks()
         );
         path.extend(
             sources
                 .concealed_keys()
-                .into_iter()
+                .iter()
                 .map(|key| format!("&conceal={key}")),
         );
         let result = scheduler
@@ -150,7 +167,7 @@ impl Deploy {
             (body.path.iter()).map(|it| sources.describe(it, &format!("is refused: {error}"))),
         );
         if lines.is_empty() {
-            return Err(sources.hide_values(&error.to_string()).into());
+            return Err(error.to_string().into());
         }
         let cause = too_old(scheduler)
             .await
@@ -180,15 +197,21 @@ impl Deploy {
             print_text(&format!("{line}\n"))?;
         }
         if self.dry_run {
+            left_files::preview(scheduler, found, &receipt, &sources.archives).await?;
             return print_text("That was a dry run: nothing was changed.\n");
         }
         let has_waited = receipt.deployment.is_some() && !self.watch.no_wait;
-        let followed = self.watch.follow(scheduler, receipt.deployment).await;
+        let followed = self
+            .watch
+            .follow(scheduler, receipt.deployment.clone())
+            .await;
+        let mut applied = Ok(());
         if has_waited {
-            left_files::print(scheduler.cluster, found).await;
+            applied = left_files::report(scheduler.cluster, found, &receipt).await;
         }
         followed?;
-        self.conclude(scheduler, found).await
+        self.conclude(scheduler, found, has_waited).await?;
+        Ok(applied?)
     }
 
     /// Prints the state of the files' workloads. An unchanged service may still be in an earlier
@@ -197,6 +220,7 @@ impl Deploy {
         &self,
         scheduler: &Scheduler<'_>,
         found: &Definitions,
+        has_changes: bool,
     ) -> Result<(), Box<dyn Error>> {
         let (mut troubled, mut advice) = (None, String::new());
         for definition in found.workloads.iter().filter(|_| !self.watch.no_wait) {
@@ -209,6 +233,12 @@ impl Deploy {
                 troubled.get_or_insert(&definition.name);
             }
             self.watch.warnings.print(&status);
+            for path in status.added_volumes.iter().filter(|_| has_changes) {
+                let name = &status.name;
+                print_text(&format!(
+                    "{name}: has got a volume for its image's VOLUME {path}, and so stays on its agent\n"
+                ))?;
+            }
             print_text(&headline(&status))?;
             advice.extend(status.advice.map(|it| format!("{it}\n")));
         }

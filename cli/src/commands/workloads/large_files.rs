@@ -12,9 +12,12 @@ use serde_json::{Value, json};
 use super::local_files::source;
 use crate::scheduler::Scheduler;
 
+const IMPORT_ADVICE: &str = ". If it holds a program's data, mount a named volume in its place, and fill that with \
+                             `mesos volumes import`";
+
 /// The packed files and folders of one `mesos deploy`.
 #[derive(Default)]
-pub(super) struct Archives(BTreeMap<ArchiveId, Archive>);
+pub(super) struct Archives(BTreeMap<ArchiveId, (Archive, PathBuf)>);
 
 /// The share that an item of `files` would take of a definition's limits.
 #[derive(Clone, Copy, Default)]
@@ -114,13 +117,14 @@ impl Archives {
         let archive = match keys.remove("mode").filter(|it| !it.is_null()) {
             Some(mode) => {
                 let mode = parse_mode(&mode).ok_or("needs a mode such as 644 or 755")?;
-                Archive::pack_one(path, Modes::Fixed(mode))
+                Archive::pack_one(path.clone(), Modes::Fixed(mode))
             }
             // Programs refuse a key that others may read, or need a folder that all may write to.
-            None if is_kept(item) => Archive::pack_as_it_is(path),
-            None => Archive::pack_one(path, Modes::Plain),
+            None if is_kept(item) => Archive::pack_as_it_is(path.clone()),
+            None => Archive::pack_one(path.clone(), Modes::Plain),
         };
-        let archive = archive.map_err(|it| it.to_string())?;
+        let advice = if is_kept(item) { IMPORT_ADVICE } else { "" };
+        let archive = archive.map_err(|error| format!("{error}{advice}"))?;
         if let Some(path) = keys.entry("path").or_insert(json!(source)).as_str() {
             // People write a folder as `./site/`, too.
             let steps = Path::new(path)
@@ -135,8 +139,13 @@ impl Archives {
         keys.retain(|key, _| key != "from" && key != "template");
         keys.insert("upload".to_owned(), json!(archive.id()));
         *item = Value::Object(keys);
-        self.0.insert(archive.id().clone(), archive);
+        self.0.insert(archive.id().clone(), (archive, path));
         Ok(())
+    }
+
+    /// Returns the file or folder from which an archive was made.
+    pub(super) fn source(&self, id: &ArchiveId) -> Option<&Path> {
+        Some(&self.0.get(id)?.1)
     }
 
     /// Sends each archive for the groups whose definitions name it.
@@ -149,7 +158,7 @@ impl Archives {
             let files = definition.spec.task.files.iter();
             for upload in files.filter_map(|it| it.upload(&definition.name)) {
                 // The output of `mesos show` names uploads that the cluster has already.
-                if let Some(archive) = self.0.get(upload.archive()) {
+                if let Some((archive, _)) = self.0.get(upload.archive()) {
                     send(scheduler, upload.group(), archive).await?;
                 }
             }

@@ -46,7 +46,7 @@ pub(super) enum Command {
     Addresses(addresses::Addresses),
     /// Sets the number of instances of a service.
     Scale(change::Scale),
-    /// Stops a service or a group, dependants first. Data and numbers of instances stay.
+    /// Stops a service, job or group, dependants first. Data and numbers of instances stay.
     Stop(stop_and_start::Arguments),
     /// Starts what `mesos stop` has stopped.
     Start(stop_and_start::Arguments),

@@ -279,24 +279,17 @@ impl Sources {
             .map_err(|all| refuse(all.iter().map(|it| self.describe(&it.path, &it.message))))
     }
 
-    /// Returns the values of the parameter `conceal`: the keys whose values the scheduler must not show unasked.
-    pub(super) fn concealed_keys(&self) -> BTreeSet<String> {
-        let Places::Compose(origins) = &self.places else {
-            return BTreeSet::new();
-        };
-        let own = origins
-            .keys_with_variables()
-            .map(|(index, key)| format!("{index}.{key}"));
-        // These also get values from `env_file`, from the environment, and from `configs` and mounted files.
-        own.chain(["env", "files"].map(str::to_owned)).collect()
+    /// Returns the values of the parameter `conceal`. Compose files commonly have passwords under these keys.
+    pub(super) const fn concealed_keys(&self) -> &[&str] {
+        match self.places {
+            Places::Files { .. } => &[],
+            Places::Compose(_) => &["command", "entrypoint", "env", "files"],
+        }
     }
 
-    /// Returns a refusal that has no path, without the values of variables.
-    pub(super) fn hide_values(&self, message: &str) -> String {
-        match &self.places {
-            Places::Files { .. } => message.to_owned(),
-            Places::Compose(origins) => origins.hide_values(message),
-        }
+    /// Returns whether a missing network is only a warning. Release 1.13 ran Compose files without their `external` networks.
+    pub(super) const fn has_optional_networks(&self) -> bool {
+        matches!(self.places, Places::Compose(_))
     }
 
     /// Words the changes in a receipt.

@@ -16,7 +16,7 @@ use crate::scheduler::{Scheduler, Selection, Workloads as _};
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// The service, or a group such as a Compose project.
+    /// The service or job, or a group such as a Compose project.
     #[arg(value_parser = whole)]
     pub(super) name: Name,
     #[command(flatten)]
@@ -24,9 +24,16 @@ pub(crate) struct Arguments {
 }
 
 impl Arguments {
-    /// Stops the services, each before those that it depends on.
+    /// Stops the jobs first, and then the services, each before those that it depends on.
     pub(super) async fn stop(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
         if let Selection::Group(members) = scheduler.select(&self.name).await? {
+            for job in members
+                .iter()
+                .filter(|member| member.stops_with_group && member.is_job)
+            {
+                let path = format!("stop/{}?force=true", job.name);
+                let _: Receipt = scheduler.call(Method::POST, &path, Bytes::new()).await?;
+            }
             for step in in_order_of_start(&members).into_iter().rev() {
                 let mut deployments = Vec::new();
                 for service in step.iter().filter(|it| !it.is_job && !it.is_stopped) {

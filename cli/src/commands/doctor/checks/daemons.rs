@@ -47,6 +47,12 @@ pub(super) fn agents(facts: &Facts) -> Vec<Finding> {
         "Run `sysctl -w net.ipv4.ip_forward=1` there, and remove the line in /etc/sysctl.conf or /etc/sysctl.d that \
          switches it off.",
     );
+    check.report(
+        Level::Warn,
+        "CNI plugins or iptables are missing, so Compose projects and images with ports of their own can't run",
+        &daemons_at(facts, 1.0, |metrics| metrics.bridge_programs_missing),
+        model::abilities::BRIDGE_ADVICE,
+    );
     if facts.agents == 0 && facts.missing.is_empty() {
         let advice = "Start mesos-agent with --master. Its log says why it can't register.";
         check.add(Level::Fail, "There is no agent, so no task can run", advice);
