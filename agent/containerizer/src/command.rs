@@ -3,12 +3,10 @@
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
+pub use agent_processes::programs::DEFAULT_PATH;
 use messages::v1::CommandInfo;
 use model::secrets::{self, UnresolvedSecret};
 use task_process::library_path;
-
-/// Search path of containers whose environment has none.
-pub const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /// The reason why a command can't be run.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -9,7 +9,6 @@
 //!
 //! Containers outlive the agent. A restarted one finds them by the records in its work directory.
 
-mod blocking;
 mod cgroups;
 mod command;
 mod container;
@@ -26,8 +25,6 @@ mod logs;
 mod machine;
 mod mesos;
 pub mod mount;
-mod process;
-mod process_table;
 mod provisioner;
 mod records;
 mod remove_tree;
@@ -38,6 +35,7 @@ mod table;
 mod user;
 mod walk;
 
+use agent_processes::{blocking, process, process_table};
 pub use cgroups::CgroupError;
 pub use command::{CommandError, DEFAULT_PATH};
 pub use containerizer::{

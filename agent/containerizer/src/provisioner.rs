@@ -244,7 +244,8 @@ impl Provisioner {
 
     /// Asks the registry what the tag of a stored image stands for now, so that the next pull gets that. Returns the error.
     pub(crate) async fn look_up(&self, image: &v1::Image) -> Option<images::Error> {
-        let (store, pull) = (&self.provider().ok()?.store, request(image).ok()?);
+        let store = &self.provider().ok()?.store;
+        let pull = request(image).ok()?;
         let uncached = Pull {
             cached: false,
             ..pull

@@ -8,13 +8,10 @@
 
 mod attachments;
 mod config;
-mod conntrack;
 mod default_bridge;
 mod files;
 mod firewall;
 mod group;
-mod namespace;
-mod netlink;
 mod plugin;
 mod port_mapper;
 mod result;
@@ -29,6 +26,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use agent_network_linux::{FirstNetwork, Groups, Joiner, conntrack, namespace};
 use futures_util::future::join;
 use messages::v1::network_info::{IpAddress, Protocol};
 use messages::v1::{ContainerStatus, NetworkInfo, ResourceStatistics};
@@ -45,7 +43,6 @@ use crate::isolator::{Additions, Isolator, IsolatorError, IsolatorFuture, NewCon
 use crate::process_table::Entry;
 use attachments::Attachments;
 use config::Network;
-use group::{Groups, Joiner};
 use plugin::Plugins;
 use result::Addressing;
 
@@ -122,7 +119,13 @@ impl Cni {
         let has_bridge = options.isolation.serves_images || networks.config_dir.is_some();
         let root = options.work_dir.join(ROOT);
         Self(Arc::new(Shared {
-            groups: Groups::new(&options.work_dir, &root, networks, has_bridge),
+            groups: Groups::new(
+                &options.work_dir,
+                &root,
+                networks.plugin_timeout,
+                networks.probe_port,
+                has_bridge,
+            ),
             root,
             default_dir: options
                 .isolation
@@ -157,10 +160,20 @@ impl Cni {
             .partition(|it| it.name() == extensions::networks::NETWORK);
         let networks = self.0.find(&named)?;
         let (groups, folder) = (&self.0.groups, self.0.folder(id));
-        let joiner = groups.admit(new.config, &requests, hostname).await?;
+        let joiner = match group::applicant(new.config, &requests, hostname)? {
+            Some(applicant) => Some(groups.admit(applicant, &requests).await?),
+            None => None,
+        };
         let results = self.attach(id, networks, joiner.clone()).await?;
 
-        let in_groups: Vec<_> = joiner.iter().flat_map(Joiner::addressings).collect();
+        let in_groups = joiner
+            .iter()
+            .flat_map(Joiner::addresses)
+            .map(|address| Addressing {
+                addresses: vec![address.into()],
+                ..Addressing::default()
+            });
+        let in_groups: Vec<_> = in_groups.collect();
         let joined: Vec<_> = named.iter().zip(&results).collect();
         let all = joined
             .iter()
@@ -231,8 +244,14 @@ impl Cni {
                 return adding.await;
             };
             let (added, linked) = join(adding, shared.groups.link(&joiner)).await;
-            let results = linked.and(added)?;
-            shared.groups.connect(&joiner, results.first()).await?;
+            linked?;
+            let results = added?;
+            let first = results.first().map(|result| FirstNetwork {
+                addresses: &result.addresses,
+                gateway: result.gateway,
+                is_way_out: result.is_way_out,
+            });
+            shared.groups.connect(&joiner, first).await?;
             Ok(results)
         });
         let stopping = || invalid("the agent is stopping");

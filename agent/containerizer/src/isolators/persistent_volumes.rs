@@ -316,7 +316,8 @@ fn take_over_import(sandbox: &OwnedFd, folder: &Path) -> io::Result<()> {
     let Ok(marked) = mark.symlink_metadata() else {
         return Ok(());
     };
-    let (owner, found) = (fstat(sandbox)?, folder.metadata()?);
+    let owner = fstat(sandbox)?;
+    let found = folder.metadata()?;
     // Only the folder's owner can give it away.
     if owner.st_uid != 0 && geteuid().is_root() && marked.uid() == found.uid() {
         let next = (owner.st_uid, owner.st_gid);

@@ -2,26 +2,20 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read as _};
-use std::os::fd::OwnedFd;
-use std::os::unix::fs::PermissionsExt as _;
-use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
-use futures_util::future::join3;
+use agent_processes::programs;
+pub(super) use agent_processes::programs::search_path;
 use runtime_core::units::DurationText;
-use rustix::process::{Pid, Signal, kill_process_group};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::unix::pipe;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::config::{LATEST_VERSION, Object};
 use super::namespace;
-use crate::command::DEFAULT_PATH;
 use crate::process::{Process, ProcessId};
 use crate::records::boot_id;
 
@@ -103,29 +97,16 @@ fn generic_arguments(input: &Object) -> String {
 
 /// Finds a program in folders.
 pub(super) fn find(name: &str, dirs: &[PathBuf]) -> Result<PathBuf, PluginError> {
-    let is_program = |path: &PathBuf| {
-        let found = path.metadata();
-        found.is_ok_and(|it| it.is_file() && it.permissions().mode() & 0o111 != 0)
-    };
-    let found = dirs.iter().map(|dir| dir.join(name)).find(is_program);
     let missing = || PluginError::Missing {
         name: name.to_owned(),
         path: joined(dirs),
     };
-    found.filter(|_| !name.contains('/')).ok_or_else(missing)
+    programs::find(name, dirs).ok_or_else(missing)
 }
 
 fn joined(dirs: &[PathBuf]) -> String {
     let dirs: Vec<_> = dirs.iter().map(|dir| dir.to_string_lossy()).collect();
     dirs.join(":")
-}
-
-/// Returns the `PATH` of plugins, in which they find programs such as `iptables`.
-pub(super) fn search_path() -> String {
-    match std::env::var("PATH") {
-        Ok(own) if !own.is_empty() => format!("{own}:{DEFAULT_PATH}"),
-        _ => DEFAULT_PATH.to_owned(),
-    }
 }
 
 impl Plugins {
@@ -228,28 +209,15 @@ impl Plugins {
             // Files, since a pipe would stay open in a daemon that the plugin starts, and break if the agent dies.
             let [stdout, stderr] = output_files(folder).map(File::create);
             command.stdout(stdout?).stderr(stderr?);
-            let status = self.execute(command, input, Some(folder)).await?;
+            // A plugin does nothing before it has read its input. So the next agent finds every one that acts.
+            let note = |process: ProcessId| {
+                // A full disk must not keep an address from being given back, though.
+                if let Ok(note) = serde_json::to_vec(&(boot_id().ok(), process)) {
+                    let _ = fs::write(folder.join(PROCESS_FILE), note);
+                }
+            };
+            let status = programs::execute(command, input, self.timeout, note).await?;
             Ok((status, output_files(folder).map(|path| read_output(&path))))
-        };
-        self.judge(name, running.await)
-    }
-
-    /// Runs a program that starts no daemon, and returns its output. It gets no file: Ubuntu's profile for `wg`
-    /// refuses even those that it inherits.
-    pub(super) async fn run_piped(
-        &self,
-        name: &str,
-        mut command: Command,
-        input: &str,
-    ) -> Result<String, PluginError> {
-        let _permit = self.permits.acquire().await;
-        let running = async {
-            let ((stdout, to_stdout), (stderr, to_stderr)) = (io::pipe()?, io::pipe()?);
-            command.stdout(to_stdout).stderr(to_stderr);
-            let executing = self.execute(command, input, None);
-            let (status, stdout, stderr) =
-                join3(executing, read_pipe(stdout), read_pipe(stderr)).await;
-            Ok((status?, [stdout?, stderr?]))
         };
         self.judge(name, running.await)
     }
@@ -273,38 +241,6 @@ impl Plugins {
         }
     }
 
-    /// Returns the exit status of a program, or `None` if its time is up. Notes the process in a container's `folder`.
-    async fn execute(
-        &self,
-        mut command: Command,
-        input: &str,
-        folder: Option<&Path>,
-    ) -> io::Result<Option<ExitStatus>> {
-        let mut child = command.stdin(Stdio::piped()).process_group(0).spawn()?;
-        let (stdin, process) = (child.stdin.take(), Process::adopt(Pid::from_child(&child))?);
-        let running = async {
-            // A plugin does nothing before it has read its input. So the next agent finds every one that acts.
-            // A full disk must not keep an address from being given back, though.
-            if let Some(folder) = folder
-                && let Ok(note) = serde_json::to_vec(&(boot_id().ok(), process.id()))
-            {
-                let _ = fs::write(folder.join(PROCESS_FILE), note);
-            }
-            if let Some(stdin) = stdin {
-                let mut stdin = pipe::Sender::from_owned_fd(OwnedFd::from(stdin))?;
-                // If it has ended, its status tells why.
-                let _ = stdin.write_all(input.as_bytes()).await;
-            }
-            process.exited().await
-        };
-        let ended = timeout(self.timeout, running).await;
-        if !matches!(ended, Ok(Ok(()))) {
-            kill(&process).await;
-        }
-        let status = process.reap();
-        ended.map_or(Ok(None), |ended| ended.map(|()| status))
-    }
-
     /// Waits for a plugin that an earlier agent has started for the container with this folder. It could otherwise
     /// take an address after that was given back.
     pub(super) async fn wait_for_orphan(&self, folder: &Path) {
@@ -314,27 +250,13 @@ impl Plugins {
             && let Ok(Some(process)) = Process::find(id)
             && timeout(self.timeout, process.exited()).await.is_err()
         {
-            kill(&process).await;
+            programs::kill(&process).await;
         }
     }
 }
 
-/// Kills a plugin with those that it has delegated to.
-async fn kill(process: &Process) {
-    // It may have ended.
-    let _ = kill_process_group(process.pid(), Signal::KILL);
-    process.kill();
-    let _ = process.exited().await;
-}
-
 pub(super) fn output_files(folder: &Path) -> [PathBuf; 2] {
     ["plugin.stdout", "plugin.stderr"].map(|name| folder.join(name))
-}
-
-async fn read_pipe(pipe: io::PipeReader) -> io::Result<String> {
-    let (pipe, mut bytes) = (pipe::Receiver::from_owned_fd(pipe.into())?, Vec::new());
-    pipe.take(MAX_OUTPUT_BYTES).read_to_end(&mut bytes).await?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 fn read_output(path: &Path) -> String {

@@ -113,6 +113,7 @@ fn agent(
 
 fn config(work: &Path) -> ContainerConfig {
     ContainerConfig {
+        looks_up_image: false,
         container_id: "c".into(),
         command: v1::CommandInfo {
             value: Some("true".into()),

@@ -14,26 +14,26 @@ use messages::v1::NetworkInfo;
 use super::rules::{REFUSE, RESOLVER, joined};
 
 /// The interface of a container's first CNI network.
-pub(super) const BRIDGE: &str = "eth0";
+pub(crate) const BRIDGE: &str = "eth0";
 
 /// A container's way out.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Bridge {
+pub(crate) struct Bridge {
     /// The address that the plugins have given to the container.
-    pub(super) address: Ipv4Addr,
-    pub(super) gateway: Ipv4Addr,
+    pub(crate) address: Ipv4Addr,
+    pub(crate) gateway: Ipv4Addr,
 }
 
 /// The ports of a container that can be reached from outside its networks.
 #[derive(Debug, Clone)]
-pub(super) struct OpenPorts {
+pub(crate) struct OpenPorts {
     to_all: BTreeSet<Port>,
     /// Those that only its own machine can reach.
-    pub(super) to_machine: BTreeSet<Port>,
+    pub(crate) to_machine: BTreeSet<Port>,
 }
 
 impl OpenPorts {
-    pub(super) fn read(requests: &[NetworkInfo]) -> Result<Self, String> {
+    pub(crate) fn read(requests: &[NetworkInfo]) -> Result<Self, String> {
         Ok(Self {
             to_all: published_ports(requests)?,
             to_machine: machine_ports(requests)?,
@@ -76,7 +76,7 @@ fn machine_ports(requests: &[NetworkInfo]) -> Result<BTreeSet<Port>, String> {
 /// firewall of the host can remove them.
 ///
 /// `machine` is the machine's address on the bridge. Linux forwards no packet from outside that claims it.
-pub(super) fn filter_rules(
+pub(crate) fn filter_rules(
     member: &Member,
     subnet: Subnet,
     ports: &OpenPorts,
@@ -110,7 +110,7 @@ pub(super) fn filter_rules(
 }
 
 /// Returns the rules that translate between the addresses that the container sees, and those on its links.
-pub(super) fn translation_rules(member: &Member, bridge: Option<Bridge>) -> String {
+pub(crate) fn translation_rules(member: &Member, bridge: Option<Bridge>) -> String {
     let mut chains = String::new();
     if let Some(Bridge { address, .. }) = bridge {
         let own = member.address;
@@ -132,7 +132,7 @@ pub(super) fn translation_rules(member: &Member, bridge: Option<Bridge>) -> Stri
 }
 
 /// Returns the commands for `ip`. The resolver listens in the router, so one address of loopback leads there.
-pub(super) fn commands(member: &Member, subnet: Subnet, bridge: Option<Bridge>) -> String {
+pub(crate) fn commands(member: &Member, subnet: Subnet, bridge: Option<Bridge>) -> String {
     let (own, bits) = (member.address, subnet.prefix_bits());
     let mut commands = match bridge {
         // The local route lets the container answer for an address that none of its interfaces shows.

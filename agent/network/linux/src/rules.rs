@@ -10,23 +10,23 @@ use std::path::Path;
 use extensions::networks::{List, Subnet};
 
 /// The address of Docker's resolver, which the settings of many images name.
-pub(super) const RESOLVER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 11);
+pub(crate) const RESOLVER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 11);
 
 /// The MTU of all links. With WireGuard's headers, a packet fits the 1,450 bytes of most clouds.
-pub(super) const MTU: u16 = 1360;
+pub(crate) const MTU: u16 = 1360;
 
 /// Ends the agent's lines in `/etc/hosts`. Those that the container adds stay.
 const HOSTS_MARK: &str = " # group";
 
 /// Answers a packet as a closed port does.
-pub(super) const REFUSE: &str = "meta l4proto tcp reject with tcp reset; reject";
+pub(crate) const REFUSE: &str = "meta l4proto tcp reject with tcp reset; reject";
 
 /// The hardware address of both ends of a further link. They need no ARP, whose addresses nothing would translate.
 const FURTHER_MAC: &str = "02:00:00:00:00:01";
 
 /// Returns the commands for `ip` in a router that link it to the container with the namespace in the file `namespace`.
 /// `position` is that of the network among the container's.
-pub(super) fn link_commands(
+pub(crate) fn link_commands(
     link: &str,
     position: usize,
     address: Ipv4Addr,
@@ -45,7 +45,7 @@ pub(super) fn link_commands(
 }
 
 /// Returns the commands for `ip` in a new router. Packets without a better route go to `lo`, so that the rules see them.
-pub(super) fn router_commands(subnet: Subnet) -> String {
+pub(crate) fn router_commands(subnet: Subnet) -> String {
     let own = subnet.router();
     format!("address add {own}/32 dev lo\nroute add {subnet} dev lo metric 2\n")
 }
@@ -57,7 +57,7 @@ pub(super) fn router_commands(subnet: Subnet) -> String {
 /// - `passing` resets the connections to a container that has ended. Packets for a member that can't be reached
 ///   yet, as while the tunnel restarts, are only dropped. So is an invalid one, such as a late copy: it is not
 ///   translated, and would reset its connection.
-pub(super) fn router_rules(list: &List, local: &BTreeSet<Ipv4Addr>) -> String {
+pub(crate) fn router_rules(list: &List, local: &BTreeSet<Ipv4Addr>) -> String {
     let mut services = instances(list);
     services.retain(|_, instances| !instances.is_empty());
     let chain = |(address, instances): (&Ipv4Addr, &&BTreeSet<Ipv4Addr>)| {
@@ -98,7 +98,7 @@ pub(super) fn router_rules(list: &List, local: &BTreeSet<Ipv4Addr>) -> String {
 }
 
 /// Returns the instances behind each address of a service.
-pub(super) fn instances(list: &List) -> BTreeMap<Ipv4Addr, &BTreeSet<Ipv4Addr>> {
+pub(crate) fn instances(list: &List) -> BTreeMap<Ipv4Addr, &BTreeSet<Ipv4Addr>> {
     list.services
         .values()
         .map(|it| (it.address, &it.instances))
@@ -106,7 +106,7 @@ pub(super) fn instances(list: &List) -> BTreeMap<Ipv4Addr, &BTreeSet<Ipv4Addr>> 
 }
 
 /// Joins words with commas.
-pub(super) fn joined(words: impl IntoIterator<Item = impl Display>) -> String {
+pub(crate) fn joined(words: impl IntoIterator<Item = impl Display>) -> String {
     let words: Vec<_> = words.into_iter().map(|it| it.to_string()).collect();
     words.join(", ")
 }
@@ -120,7 +120,7 @@ fn elements(words: impl IntoIterator<Item = impl Display>) -> String {
 }
 
 /// Returns the file from which a router's resolver answers.
-pub(super) fn names(list: &List) -> String {
+pub(crate) fn names(list: &List) -> String {
     let services = list.services.iter();
     services
         .map(|(name, it)| format!("{} {name}\n", it.address))
@@ -128,7 +128,7 @@ pub(super) fn names(list: &List) -> String {
 }
 
 /// Returns the file from which a router's resolver lists the instances of services.
-pub(super) fn tasks(list: &List) -> String {
+pub(crate) fn tasks(list: &List) -> String {
     let lines = list.services.iter().flat_map(|(name, service)| {
         let (name, instances) = (name.of_tasks(), service.instances.iter());
         instances.map(move |it| format!("{it} {name}\n"))
@@ -137,7 +137,7 @@ pub(super) fn tasks(list: &List) -> String {
 }
 
 /// Replaces the agent's lines in a container's `/etc/hosts`.
-pub(super) fn hosts(former: &str, names: &[(Ipv4Addr, String)]) -> String {
+pub(crate) fn hosts(former: &str, names: &[(Ipv4Addr, String)]) -> String {
     let kept = former.lines().filter(|it| !it.ends_with(HOSTS_MARK));
     let added = names
         .iter()
@@ -146,7 +146,7 @@ pub(super) fn hosts(former: &str, names: &[(Ipv4Addr, String)]) -> String {
 }
 
 /// Splits a `resolv.conf` into one that names only the group's resolver, and the lines of its former servers.
-pub(super) fn with_resolver(former: &str) -> (String, String) {
+pub(crate) fn with_resolver(former: &str) -> (String, String) {
     let lines = former.lines().map(|it| format!("{it}\n"));
     let (servers, others): (String, String) = lines.partition(|it| it.starts_with("nameserver"));
     // As in Docker, a short name is tried before the search domains. A later option wins.
@@ -158,8 +158,8 @@ pub(super) fn with_resolver(former: &str) -> (String, String) {
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixtures::list;
     use super::*;
+    use crate::fixtures::list;
 
     #[test]
     fn only_a_service_with_instances_is_translated_and_once_for_all_its_names() {

@@ -10,12 +10,11 @@ use agent_network::Member;
 use extensions::networks::Subnet;
 use serde::{Deserialize, Serialize};
 
-use super::super::result::Addressing;
-use super::super::{failed, invalid, namespace};
 use super::interfaces::{self, BRIDGE, Bridge, OpenPorts};
 use super::tools::{Tools, set_ipv4, text_of};
 use super::{rules, store};
-use crate::isolator::IsolatorError;
+use crate::Error;
+use crate::{failed, invalid, namespace};
 
 /// The file with the [`Note`], in a container's folder.
 const FILE: &str = "group/member.json";
@@ -38,19 +37,30 @@ const BRIDGE_SETTINGS: [(&str, u8); 2] =
 
 /// A container that its lists have admitted.
 #[derive(Debug, Clone)]
-pub(in super::super) struct Joiner {
-    pub(super) member: Member,
+pub struct Joiner {
+    pub(crate) member: Member,
     /// The subnet of its own network.
-    pub(super) subnet: Subnet,
-    pub(super) ports: OpenPorts,
-    pub(super) folder: PathBuf,
+    pub(crate) subnet: Subnet,
+    pub(crate) ports: OpenPorts,
+    pub(crate) folder: PathBuf,
+}
+
+/// The result of a container's first CNI network.
+#[derive(Debug, Clone, Copy)]
+pub struct FirstNetwork<'a> {
+    /// The container's addresses there.
+    pub addresses: &'a [IpAddr],
+    /// The gateway of the first address. On a bridge, that is the machine's own address.
+    pub gateway: Option<IpAddr>,
+    /// Whether the network is the default route for IPv4.
+    pub is_way_out: bool,
 }
 
 /// The note by which any agent takes a container out of its networks.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Note {
+pub(crate) struct Note {
     #[serde(flatten)]
-    pub(super) member: Member,
+    pub(crate) member: Member,
     /// Its address on the bridge, if that was taken off the interface.
     #[serde(default)]
     bridge_address: Option<Ipv4Addr>,
@@ -58,18 +68,12 @@ pub(super) struct Note {
 
 impl Joiner {
     /// Iterates over its addresses as it sees them, for each of its networks.
-    pub(in super::super) fn addressings(&self) -> impl Iterator<Item = Addressing> {
-        let further = self.member.further.iter().map(|it| it.seen_address());
-        [self.member.address]
-            .into_iter()
-            .chain(further)
-            .map(|it| Addressing {
-                addresses: vec![it.into()],
-                ..Addressing::default()
-            })
+    pub fn addresses(&self) -> impl Iterator<Item = Ipv4Addr> {
+        let further = self.member.further.iter().map(|link| link.seen_address());
+        [self.member.address].into_iter().chain(further)
     }
 
-    pub(super) fn write_note(&self, bridge_address: Option<Ipv4Addr>) -> Result<(), IsolatorError> {
+    pub(crate) fn write_note(&self, bridge_address: Option<Ipv4Addr>) -> Result<(), Error> {
         let (path, member) = (self.folder.join(FILE), self.member.clone());
         (path.parent().map_or(Ok(()), fs::create_dir_all)).map_err(failed("create", &path))?;
         store::write(
@@ -82,11 +86,11 @@ impl Joiner {
     }
 
     /// Closes the container to the outside, and sets up its interfaces. `first` is the result of its first CNI network.
-    pub(super) async fn connect(
+    pub(crate) async fn connect(
         &self,
         tools: &Tools,
-        first: Option<&Addressing>,
-    ) -> Result<(), IsolatorError> {
+        first: Option<FirstNetwork<'_>>,
+    ) -> Result<(), Error> {
         let gateway = first.and_then(|it| it.gateway);
         if gateway.is_none() && !self.ports.to_machine.is_empty() {
             return Err(invalid(
@@ -113,7 +117,7 @@ impl Joiner {
     }
 
     /// Points the container's `resolv.conf` to the group's resolver. Returns the lines of its former servers.
-    pub(super) fn use_resolver(&self) -> Result<String, IsolatorError> {
+    pub(crate) fn use_resolver(&self) -> Result<String, Error> {
         let path = self.folder.join("resolv.conf");
         let (own, servers) = rules::with_resolver(&text_of(&path));
         fs::write(&path, own).map_err(failed("write", &path))?;
@@ -122,7 +126,7 @@ impl Joiner {
 }
 
 /// Returns a network as a bridge, if it is the way out and has one address of IPv4.
-fn bridge_of(result: &Addressing) -> Option<Bridge> {
+fn bridge_of(result: FirstNetwork<'_>) -> Option<Bridge> {
     let addresses: Vec<_> = result.addresses.iter().filter(|it| it.is_ipv4()).collect();
     match (&addresses[..], result.gateway?) {
         ([IpAddr::V4(address)], IpAddr::V4(gateway)) if result.is_way_out => Some(Bridge {
@@ -134,12 +138,12 @@ fn bridge_of(result: &Addressing) -> Option<Bridge> {
 }
 
 impl Note {
-    pub(super) fn read(folder: &Path) -> Result<Option<Self>, IsolatorError> {
+    pub(crate) fn read(folder: &Path) -> Result<Option<Self>, Error> {
         store::read(&folder.join(FILE))
     }
 
     /// Gives the bridge's interface its address back. The plugin reads it there, to find the rules that it must remove.
-    pub(super) async fn restore_bridge(&self, tools: &Tools, folder: &Path) {
+    pub(crate) async fn restore_bridge(&self, tools: &Tools, folder: &Path) {
         if let Some(address) = self.bridge_address.filter(|_| namespace::exists(folder)) {
             let commands =
                 format!("address flush dev {BRIDGE}\naddress add {address}/32 dev {BRIDGE}\n");
@@ -152,10 +156,7 @@ impl Note {
 }
 
 /// Updates a container's `/etc/hosts`, if that exists yet. It is mounted, so it must stay the same file.
-pub(super) fn write_hosts(
-    folder: &Path,
-    names: &[(Ipv4Addr, String)],
-) -> Result<(), IsolatorError> {
+pub(crate) fn write_hosts(folder: &Path, names: &[(Ipv4Addr, String)]) -> Result<(), Error> {
     let path = folder.join("hosts");
     let write = || {
         // The container's root owns the file. With a lease on it, it could block this call and all other groups.

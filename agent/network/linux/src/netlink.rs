@@ -15,21 +15,21 @@ const ALIGNMENT: usize = 4;
 const MAX_DATAGRAM_BYTES: usize = 32 << 10;
 
 /// A connection to the kernel, in the network namespace of the thread that has opened it. All methods block.
-pub(super) struct Netlink(File);
+pub(crate) struct Netlink(File);
 
 impl Netlink {
-    pub(super) fn open(protocol: SockProtocol) -> io::Result<Self> {
+    pub(crate) fn open(protocol: SockProtocol) -> io::Result<Self> {
         let (family, flags) = (AddressFamily::Netlink, SockFlag::SOCK_CLOEXEC);
         Ok(Self(socket(family, SockType::Raw, flags, protocol)?.into()))
     }
 
     /// Asks for a change, and waits until it is made.
-    pub(super) fn change(&mut self, kind: u16, body: &[u8]) -> io::Result<()> {
+    pub(crate) fn change(&mut self, kind: u16, body: &[u8]) -> io::Result<()> {
         self.request(kind, libc::NLM_F_ACK, body, |_| {})
     }
 
     /// Asks for a table, and passes each of its entries to `visit`.
-    pub(super) fn list(
+    pub(crate) fn list(
         &mut self,
         kind: u16,
         body: &[u8],
@@ -72,7 +72,7 @@ impl Netlink {
 }
 
 /// Returns the value of the first attribute of a kind in a list.
-pub(super) fn attribute(mut list: &[u8], kind: u16) -> Option<&[u8]> {
+pub(crate) fn attribute(mut list: &[u8], kind: u16) -> Option<&[u8]> {
     while let &[l0, l1, k0, k1, ..] = list {
         let length = usize::from(u16::from_ne_bytes([l0, l1]));
         let value = list.get(ATTRIBUTE_HEADER_BYTES..length)?;

@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use extensions::networks::Subnet;
 
-use super::super::namespace;
 use super::router::{Router, system};
 use super::rules::RESOLVER;
 use super::tools::{Helper, command, replace, text_of};
-use crate::isolator::IsolatorError;
+use crate::Error;
+use crate::namespace;
 
 const ADDRESS: (Ipv4Addr, u16) = (RESOLVER, 53);
 
@@ -28,7 +28,7 @@ const PROBE_ATTEMPTS: usize = 3;
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Starts the resolver, unless it runs.
-pub(super) async fn keep_running(router: &Router<'_>, subnet: Subnet) -> Result<(), IsolatorError> {
+pub(crate) async fn keep_running(router: &Router<'_>, subnet: Subnet) -> Result<(), Error> {
     let version = router.folder.join(VERSION_FILE);
     if process(router).runs() && text_of(&version) == VERSION {
         return Ok(());
@@ -39,7 +39,7 @@ pub(super) async fn keep_running(router: &Router<'_>, subnet: Subnet) -> Result<
 }
 
 /// Stops a resolver that runs, and answers nothing. Blocks.
-pub(super) async fn stop_if_frozen(router: &Router<'_>) {
+pub(crate) async fn stop_if_frozen(router: &Router<'_>) {
     let probe = || {
         let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?;
         socket.set_read_timeout(Some(PROBE_TIMEOUT))?;
@@ -56,12 +56,12 @@ pub(super) async fn stop_if_frozen(router: &Router<'_>) {
     }
 }
 
-pub(super) async fn stop(router: &Router<'_>) {
+pub(crate) async fn stop(router: &Router<'_>) {
     process(router).stop().await;
 }
 
 /// Starts the resolver with sockets in the router. It stays in the machine's namespace, to reach the name servers.
-fn start(router: &Router<'_>, subnet: Subnet) -> Result<(), IsolatorError> {
+fn start(router: &Router<'_>, subnet: Subnet) -> Result<(), Error> {
     let bind = || Ok((UdpSocket::bind(ADDRESS)?, TcpListener::bind(ADDRESS)?));
     let (udp, tcp) = match namespace::enter(&router.folder, bind) {
         // An agent has died before it could note the process.

@@ -18,11 +18,11 @@ const KEEPALIVE_SECONDS: u32 = 10;
 const SESSION_LIFETIME: Duration = Duration::from_secs(180);
 
 /// Machines by their addresses.
-pub(super) type Peers<'a> = BTreeMap<IpAddr, &'a Machine>;
+pub(crate) type Peers<'a> = BTreeMap<IpAddr, &'a Machine>;
 
 /// Returns the machines with members, but for the one that has the containers `local`. Returns `None` if the list has
 /// none of those, so that it doesn't tell which machine is this one.
-pub(super) fn of<'a>(list: &'a List, local: &BTreeSet<Ipv4Addr>) -> Option<Peers<'a>> {
+pub(crate) fn of<'a>(list: &'a List, local: &BTreeSet<Ipv4Addr>) -> Option<Peers<'a>> {
     let machines = list.machines.iter().filter(|it| !it.1.members.is_empty());
     let (own, others): (Peers<'_>, Peers<'_>) = machines
         .map(|(address, it)| (*address, it))
@@ -31,7 +31,7 @@ pub(super) fn of<'a>(list: &'a List, local: &BTreeSet<Ipv4Addr>) -> Option<Peers
 }
 
 /// Returns the settings of a tunnel after its private key, see wg(8). The first line has the port.
-pub(super) fn settings(id: &NetworkId, port: u16, peers: &Peers<'_>) -> String {
+pub(crate) fn settings(id: &NetworkId, port: u16, peers: &Peers<'_>) -> String {
     // All tunnels of a machine have the same key. This one is no secret: it only makes a handshake fail that somebody
     // has redirected to the port of another group.
     let preshared = STANDARD.encode(Sha256::digest(id.text()));
@@ -49,7 +49,7 @@ pub(super) fn settings(id: &NetworkId, port: u16, peers: &Peers<'_>) -> String {
 }
 
 /// Returns the peers without a valid handshake in the output of `wg show … latest-handshakes`. `now` is a Unix time.
-pub(super) fn unanswered(peers: &Peers<'_>, handshakes: &str, now: Duration) -> BTreeSet<IpAddr> {
+pub(crate) fn unanswered(peers: &Peers<'_>, handshakes: &str, now: Duration) -> BTreeSet<IpAddr> {
     let is_valid = |time: &str| {
         let age = time
             .parse()
@@ -72,8 +72,8 @@ pub(super) fn unanswered(peers: &Peers<'_>, handshakes: &str, now: Duration) -> 
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixtures::{id, list};
     use super::*;
+    use crate::fixtures::{id, list};
 
     const LOCAL: Ipv4Addr = Ipv4Addr::new(10, 232, 1, 1);
 

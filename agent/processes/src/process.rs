@@ -23,7 +23,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::timeout;
 
 use crate::process_table::Entry;
-pub(crate) use crate::process_table::ProcessId;
+pub use crate::process_table::ProcessId;
 
 /// Maximum time to wait for killed processes. One that is stuck in the kernel, for example on a dead file
 /// server, only ends when the kernel lets it.
@@ -48,7 +48,7 @@ pub enum KillError {
 
 /// The first process of a container.
 #[derive(Debug)]
-pub(crate) struct Process {
+pub struct Process {
     id: ProcessId,
     pid: Pid,
     /// `None` if the kernel has no pidfds.
@@ -65,7 +65,7 @@ impl Process {
     /// # Errors
     ///
     /// Fails if the kernel has no file descriptor left for it. The child is killed then.
-    pub(crate) fn adopt(child: Pid) -> io::Result<Self> {
+    pub fn adopt(child: Pid) -> io::Result<Self> {
         let adopted = || {
             let pidfd = open_pidfd(child)?;
             let entry = Entry::read(child.as_raw_nonzero().get())?;
@@ -86,7 +86,11 @@ impl Process {
 
     /// Like [`adopt`](Self::adopt), but also keeps the pipe to the child's standard input. As with
     /// [`Child::wait`], waiting for the child closes the pipe.
-    pub(crate) fn adopt_with_input(mut child: Child) -> io::Result<Self> {
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`adopt`](Self::adopt).
+    pub fn adopt_with_input(mut child: Child) -> io::Result<Self> {
         Ok(Self {
             input: Mutex::new(child.stdin.take()),
             ..Self::adopt(Pid::from_child(&child))?
@@ -98,7 +102,7 @@ impl Process {
     /// # Errors
     ///
     /// Fails if it may still run, but can't be watched.
-    pub(crate) fn find(id: ProcessId) -> io::Result<Option<Self>> {
+    pub fn find(id: ProcessId) -> io::Result<Option<Self>> {
         let Some(pid) = Pid::from_raw(id.pid) else {
             return Ok(None);
         };
@@ -115,16 +119,18 @@ impl Process {
         }))
     }
 
-    pub(crate) const fn id(&self) -> ProcessId {
+    /// Returns its number with its start time.
+    pub const fn id(&self) -> ProcessId {
         self.id
     }
 
-    pub(crate) const fn pid(&self) -> Pid {
+    /// Returns its number.
+    pub const fn pid(&self) -> Pid {
         self.pid
     }
 
     /// Kills the process, but not those that it has started.
-    pub(crate) fn kill(&self) {
+    pub fn kill(&self) {
         // It may have ended. A child keeps its number until it is reaped.
         let _ = match &self.pidfd {
             Some(pidfd) => pidfd_send_signal(pidfd, Signal::KILL),
@@ -138,7 +144,7 @@ impl Process {
     }
 
     /// Returns whether the process has ended.
-    pub(crate) fn has_exited(&self) -> bool {
+    pub fn has_exited(&self) -> bool {
         match &self.pidfd {
             Some(pidfd) => is_readable_within(pidfd, Duration::ZERO),
             None => self.can_be_reaped() || is_running(self.id).is_ok_and(|runs| !runs),
@@ -156,7 +162,7 @@ impl Process {
     /// # Errors
     ///
     /// Fails if the process can't be watched by this tokio runtime.
-    pub(crate) async fn exited(&self) -> io::Result<()> {
+    pub async fn exited(&self) -> io::Result<()> {
         *self.input.lock().unwrap_or_else(PoisonError::into_inner) = None;
         if let Some(pidfd) = &self.pidfd {
             return readable(Arc::clone(pidfd)).await;
@@ -173,7 +179,7 @@ impl Process {
 
     /// Returns the exit status of a child, and blocks until it has ended. Returns `None` for a process
     /// that an earlier agent has started.
-    pub(crate) fn reap(&self) -> Option<ExitStatus> {
+    pub fn reap(&self) -> Option<ExitStatus> {
         if !self.is_child.swap(false, Ordering::SeqCst) {
             return None;
         }
@@ -192,7 +198,7 @@ impl Process {
 /// # Errors
 ///
 /// Fails if the file can't be watched by this tokio runtime.
-pub(crate) async fn readable(file: Arc<OwnedFd>) -> io::Result<()> {
+pub async fn readable(file: Arc<OwnedFd>) -> io::Result<()> {
     // SAFETY: the registration shares the ownership of the file, so it stays open.
     #[expect(unsafe_code, reason = "tokio can't check that the file stays open")]
     let registered = unsafe { AsyncFd::register_with_interest(file, Interest::READABLE) };
@@ -216,7 +222,7 @@ fn open_pidfd(pid: Pid) -> Result<Option<Arc<OwnedFd>>, Errno> {
 }
 
 /// Returns whether the kernel has pidfds.
-pub(crate) fn has_pidfds() -> bool {
+pub fn has_pidfds() -> bool {
     !matches!(open_pidfd(getpid()), Ok(None))
 }
 
@@ -232,7 +238,7 @@ fn is_running(id: ProcessId) -> io::Result<bool> {
 /// # Errors
 ///
 /// Fails if some don't end in time.
-pub(crate) fn kill_all(
+pub fn kill_all(
     mut find: impl FnMut() -> io::Result<Vec<ProcessId>>,
     resume: impl Fn(),
 ) -> Result<(), KillError> {

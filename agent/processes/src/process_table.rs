@@ -12,33 +12,43 @@ use serde::{Deserialize, Serialize};
 
 /// A process of this machine. Numbers of processes are reused, but not with the same start time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ProcessId {
-    pub(crate) pid: i32,
+pub struct ProcessId {
+    /// Its number in the agent's namespace.
+    pub pid: i32,
     /// Start time in clock ticks since boot.
-    pub(crate) start: u64,
+    pub start: u64,
 }
 
 /// A process at the time when the table was read.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Entry {
-    pub(crate) pid: i32,
-    pub(crate) parent: i32,
-    pub(crate) session: i32,
+pub struct Entry {
+    /// Its number in the agent's namespace.
+    pub pid: i32,
+    /// The number of its parent.
+    pub parent: i32,
+    /// The number of its session's leader.
+    pub session: i32,
     /// Start time in clock ticks since boot.
-    pub(crate) start: u64,
+    pub start: u64,
     /// Whether the process has ended, and its parent has not read its exit status yet.
-    pub(crate) is_zombie: bool,
+    pub is_zombie: bool,
     /// Processor time in user mode in clock ticks, with that of ended children.
-    pub(crate) user_ticks: u64,
+    pub user_ticks: u64,
     /// Processor time in the kernel in clock ticks, with that of ended children.
-    pub(crate) system_ticks: u64,
-    pub(crate) resident_pages: u64,
-    pub(crate) threads: u64,
+    pub system_ticks: u64,
+    /// Its pages in memory.
+    pub resident_pages: u64,
+    /// The number of its threads.
+    pub threads: u64,
 }
 
 impl Entry {
     /// Reads the entry of a process. Returns `None` if there is no such process.
-    pub(crate) fn read(pid: i32) -> io::Result<Option<Self>> {
+    ///
+    /// # Errors
+    ///
+    /// Fails if `/proc` can't be read.
+    pub fn read(pid: i32) -> io::Result<Option<Self>> {
         let stat = match Stat::from_file(format!("/proc/{pid}/stat")) {
             Err(ProcError::NotFound(_)) => return Ok(None),
             // It has ended since the file was opened.
@@ -64,7 +74,8 @@ impl Entry {
         }))
     }
 
-    pub(crate) const fn id(&self) -> ProcessId {
+    /// Returns its number with its start time.
+    pub const fn id(&self) -> ProcessId {
         ProcessId {
             pid: self.pid,
             start: self.start,
@@ -74,13 +85,17 @@ impl Entry {
 
 /// All processes. They start and end while the table is read.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct ProcessTable {
+pub struct ProcessTable {
     entries: BTreeMap<i32, Entry>,
 }
 
 impl ProcessTable {
     /// Reads the processes of this machine.
-    pub(crate) fn read() -> io::Result<Self> {
+    ///
+    /// # Errors
+    ///
+    /// Fails if `/proc` can't be read.
+    pub fn read() -> io::Result<Self> {
         let entries = pids()?.filter_map(|pid| Entry::read(pid).transpose());
         let entries = entries.map(|entry| entry.map(|entry| (entry.pid, entry)));
         Ok(Self {
@@ -89,7 +104,7 @@ impl ProcessTable {
     }
 
     /// Returns these processes, if they exist.
-    pub(crate) fn find(&self, pids: &[i32]) -> Vec<&Entry> {
+    pub fn find(&self, pids: &[i32]) -> Vec<&Entry> {
         let found = pids.iter().filter_map(|pid| self.entries.get(pid));
         found.collect()
     }
@@ -97,7 +112,7 @@ impl ProcessTable {
     /// Returns the processes of the container whose first process is or was `root`: that process, those
     /// in its session, their descendants, and those in the sessions that these lead. Adds the sessions
     /// to `sessions`, for a later call when their leaders may have ended.
-    pub(crate) fn members(&self, root: ProcessId, sessions: &mut BTreeSet<i32>) -> Vec<&Entry> {
+    pub fn members(&self, root: ProcessId, sessions: &mut BTreeSet<i32>) -> Vec<&Entry> {
         let holder = self.entries.get(&root.pid);
         if holder.is_some_and(|entry| entry.start != root.start) {
             // Another process has the number. So nobody is left in the container's session.
@@ -142,7 +157,11 @@ impl ProcessTable {
 
 /// Returns the process that is inside of a container whose first process is `first`: itself, or its child if the
 /// container has its own process IDs.
-pub(crate) fn inner_process(first: ProcessId) -> io::Result<ProcessId> {
+///
+/// # Errors
+///
+/// Fails if there is no such process.
+pub fn inner_process(first: ProcessId) -> io::Result<ProcessId> {
     let pid = first.pid;
     let namespace = |name| fs::read_link(format!("/proc/{pid}/ns/{name}"));
     match namespace("pid") {
@@ -156,7 +175,11 @@ pub(crate) fn inner_process(first: ProcessId) -> io::Result<ProcessId> {
 }
 
 /// Returns the oldest child of a process that has one thread.
-pub(crate) fn first_child(pid: i32) -> io::Result<ProcessId> {
+///
+/// # Errors
+///
+/// Fails if there is no such process.
+pub fn first_child(pid: i32) -> io::Result<ProcessId> {
     let child = match fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")) {
         Ok(list) => {
             let first = list.split_whitespace().find_map(|it| it.parse().ok());
@@ -174,7 +197,7 @@ pub(crate) fn first_child(pid: i32) -> io::Result<ProcessId> {
 }
 
 /// Returns the environment with which a process was started. It is empty if the process has ended.
-pub(crate) fn environment(pid: i32) -> Vec<(String, String)> {
+pub fn environment(pid: i32) -> Vec<(String, String)> {
     let text = fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
     let text = String::from_utf8_lossy(&text);
     let pairs = text.split('\0').filter_map(|pair| pair.split_once('='));

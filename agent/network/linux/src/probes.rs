@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use extensions::networks::probe;
 use tokio::net::UdpSocket;
 
-pub(super) async fn answer(mut address: SocketAddr) -> Result<(), String> {
+pub(crate) async fn answer(mut address: SocketAddr) -> Result<(), String> {
     let mut socket = UdpSocket::bind(address).await;
     // Behind NAT, the machine doesn't have the address that it advertises.
     if socket

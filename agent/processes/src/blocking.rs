@@ -4,23 +4,25 @@
 //! such as a download. Here a future is polled on one of tokio's threads for blocking work, and holds none while it
 //! waits. So it can be written as ordinary async code, and changes threads only when it waits.
 
+use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
 
 use tokio::sync::{Notify, Semaphore};
 use tokio::task::spawn_blocking;
 
-use crate::containerizer::Answer;
+/// A future that can move between threads.
+pub type Answer<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// Starts a future, which goes on if the result is dropped. The result is `None` if the runtime shuts down.
-pub(crate) fn spawn<T: Send + 'static>(
+pub fn spawn<T: Send + 'static>(
     future: impl Future<Output = T> + Send + 'static,
 ) -> Answer<Option<T>> {
     start(None, Box::pin(future))
 }
 
 /// Like [`spawn`], but the future begins when one of `permits` is free, and holds it until it first waits.
-pub(crate) fn spawn_limited<T: Send + 'static>(
+pub fn spawn_limited<T: Send + 'static>(
     permits: &Arc<Semaphore>,
     future: impl Future<Output = T> + Send + 'static,
 ) -> Answer<Option<T>> {

@@ -14,7 +14,7 @@ use rustix::mount::{UnmountFlags, mount_bind, unmount};
 
 use super::failed;
 use super::netlink::Netlink;
-use crate::isolator::IsolatorError;
+use crate::Error;
 
 /// Settings of a new namespace. As in Docker and containerd, all users can listen on ports below 1024, and ping.
 const SETTINGS: [(&str, &str); 2] = [
@@ -23,16 +23,21 @@ const SETTINGS: [(&str, &str); 2] = [
 ];
 
 /// Returns the file at which the namespace is mounted in a container's folder.
-pub(super) fn path(folder: &Path) -> PathBuf {
+pub fn path(folder: &Path) -> PathBuf {
     folder.join("ns")
 }
 
-pub(super) fn exists(folder: &Path) -> bool {
+/// Returns whether a folder has a namespace. None outlasts a reboot.
+pub fn exists(folder: &Path) -> bool {
     statfs(&path(folder)).is_ok_and(|it| it.filesystem_type() == NSFS_MAGIC)
 }
 
 /// Creates a namespace that has only its loopback interface. Blocks.
-pub(super) fn create(folder: &Path) -> Result<(), IsolatorError> {
+///
+/// # Errors
+///
+/// Fails without root.
+pub fn create(folder: &Path) -> Result<(), Error> {
     let path = path(folder);
     File::create(&path).map_err(failed("create", &path))?;
     // A thread of its own, since it stays in the namespace.
@@ -48,7 +53,7 @@ pub(super) fn create(folder: &Path) -> Result<(), IsolatorError> {
         start_loopback()
     });
     let created = creating.and_then(|it| it.join().unwrap_or(Err(io::ErrorKind::Other.into())));
-    created.map_err(|reason| IsolatorError::System {
+    created.map_err(|reason| Error::System {
         action: "create a network namespace".to_owned(),
         reason,
     })
@@ -64,7 +69,7 @@ fn start_loopback() -> io::Result<()> {
 }
 
 /// Does some work in the namespace, on a thread of its own. The sockets that it opens stay there. Blocks.
-pub(super) fn enter<T: Send>(
+pub(crate) fn enter<T: Send>(
     folder: &Path,
     work: impl FnOnce() -> io::Result<T> + Send,
 ) -> io::Result<T> {
@@ -78,7 +83,7 @@ pub(super) fn enter<T: Send>(
 }
 
 /// Returns whether the kernel still has to deliver data for a closed TCP connection. Blocks.
-pub(super) fn is_sending(folder: &Path) -> bool {
+pub fn is_sending(folder: &Path) -> bool {
     let reading = enter(folder, || {
         let read = |name| fs::read_to_string(format!("/proc/thread-self/net/{name}"));
         let mut tables = ["tcp", "tcp6"].into_iter().flat_map(read);
@@ -100,7 +105,11 @@ fn has_undelivered_data(row: &str) -> bool {
 }
 
 /// Removes the mount, if there is one. Its copies in other mount namespaces go when the file is removed.
-pub(super) fn remove(folder: &Path) -> Result<(), IsolatorError> {
+///
+/// # Errors
+///
+/// Fails if it can't be unmounted.
+pub fn remove(folder: &Path) -> Result<(), Error> {
     let path = path(folder);
     match exists(folder) {
         true => {
@@ -111,7 +120,7 @@ pub(super) fn remove(folder: &Path) -> Result<(), IsolatorError> {
 }
 
 /// Adds the traffic in the namespace of a process to its statistics.
-pub(super) fn count_traffic(pid: i32, usage: &mut ResourceStatistics) {
+pub fn count_traffic(pid: i32, usage: &mut ResourceStatistics) {
     if let Ok(table) = fs::read_to_string(format!("/proc/{pid}/net/dev")) {
         add_traffic(&table, usage);
     }

@@ -21,11 +21,11 @@ use std::path::{Path, PathBuf};
 use agent_network::{Member, NetworkId};
 use extensions::networks::{List, Subnet};
 
-use super::super::{conntrack, failed, invalid, namespace};
 use super::machine::Machine;
 use super::tools::{create_public, lock, replace, set_ipv4, short_hash, text_of};
 use super::{resolver, rules, tunnel};
-use crate::isolator::IsolatorError;
+use crate::Error;
+use crate::{conntrack, failed, invalid, namespace};
 
 const CLIENTS: &str = "clients";
 const NAMES: &str = "names";
@@ -43,18 +43,15 @@ const SETTINGS: [(&str, u8); 7] = [
 
 /// The exclusive access to a router, which may not exist yet.
 #[derive(Debug)]
-pub(super) struct Router<'a> {
-    pub(super) machine: &'a Machine,
-    pub(super) id: &'a NetworkId,
-    pub(super) folder: PathBuf,
+pub(crate) struct Router<'a> {
+    pub(crate) machine: &'a Machine,
+    pub(crate) id: &'a NetworkId,
+    pub(crate) folder: PathBuf,
     _lock: File,
 }
 
 impl<'a> Router<'a> {
-    pub(super) async fn lock(
-        machine: &'a Machine,
-        id: &'a NetworkId,
-    ) -> Result<Self, IsolatorError> {
+    pub(crate) async fn lock(machine: &'a Machine, id: &'a NetworkId) -> Result<Self, Error> {
         machine.create_folder()?;
         let folder = machine.router_folder(id);
         let _lock = lock(&folder).await?;
@@ -67,7 +64,7 @@ impl<'a> Router<'a> {
     }
 
     /// Runs a program in the router's namespace, and returns its output.
-    pub(super) async fn run(&self, words: &[&str], input: &str) -> Result<String, IsolatorError> {
+    pub(crate) async fn run(&self, words: &[&str], input: &str) -> Result<String, Error> {
         self.machine.tools.run_in(&self.folder, words, input).await
     }
 
@@ -76,7 +73,7 @@ impl<'a> Router<'a> {
     }
 
     /// Returns the addresses of the containers on this machine.
-    pub(super) fn clients(&self) -> BTreeSet<Ipv4Addr> {
+    pub(crate) fn clients(&self) -> BTreeSet<Ipv4Addr> {
         let files = self
             .folder
             .join(CLIENTS)
@@ -91,12 +88,12 @@ impl<'a> Router<'a> {
 
     /// Links the container with the folder `owner` to the router, which is created for the first one. The link ends with
     /// either namespace.
-    pub(super) async fn add(
+    pub(crate) async fn add(
         &self,
         member: &Member,
         owner: &Path,
         list: &List,
-    ) -> Result<(), IsolatorError> {
+    ) -> Result<(), Error> {
         let (position, address) = self.link_of(member)?;
         if !self.exists() {
             self.create(list.subnet).await?;
@@ -113,14 +110,14 @@ impl<'a> Router<'a> {
     }
 
     /// Returns the position of this network among a member's, and the member's address in it.
-    fn link_of(&self, member: &Member) -> Result<(usize, Ipv4Addr), IsolatorError> {
+    fn link_of(&self, member: &Member) -> Result<(usize, Ipv4Addr), Error> {
         let mut links = member.links().enumerate();
         let found = links
             .find_map(|(position, (id, address))| (id == self.id).then_some((position, address)));
         found.ok_or_else(|| invalid("the container is no member of this network"))
     }
 
-    async fn create(&self, subnet: Subnet) -> Result<(), IsolatorError> {
+    async fn create(&self, subnet: Subnet) -> Result<(), Error> {
         // An agent may have died halfway.
         self.clear().await?;
         let clients = self.folder.join(CLIENTS);
@@ -133,7 +130,7 @@ impl<'a> Router<'a> {
     }
 
     /// Puts the services and members of a list into effect. Runs no program if nothing has changed.
-    pub(super) async fn apply(&self, list: &List) -> Result<(), IsolatorError> {
+    pub(crate) async fn apply(&self, list: &List) -> Result<(), Error> {
         if !self.exists() {
             let folder = self.folder.display();
             return Err(invalid(format!(
@@ -167,7 +164,7 @@ impl<'a> Router<'a> {
     }
 
     /// Removes the flows of UDP that lead from a service's address to a container that is no longer its instance.
-    fn forget_stale_flows(&self, list: &List) -> Result<(), IsolatorError> {
+    fn forget_stale_flows(&self, list: &List) -> Result<(), Error> {
         let services = rules::instances(list);
         let is_stale = |flow: &conntrack::UdpFlow| {
             let is_translated = flow.destination != flow.receiver;
@@ -179,7 +176,7 @@ impl<'a> Router<'a> {
     }
 
     /// Forgets a container, unless a later one has taken its address.
-    pub(super) fn remove_client(&self, member: &Member) -> Result<(), IsolatorError> {
+    pub(crate) fn remove_client(&self, member: &Member) -> Result<(), Error> {
         let path = client_file(&self.folder, self.link_of(member)?.1);
         if text_of(&path).lines().next() != Some(&client_heading(member)) {
             return Ok(());
@@ -189,7 +186,7 @@ impl<'a> Router<'a> {
         fs::remove_file(&path).map_err(failed("remove", &path))
     }
 
-    pub(super) async fn remove_if_unused(self) -> Result<(), IsolatorError> {
+    pub(crate) async fn remove_if_unused(self) -> Result<(), Error> {
         if self.exists() && !self.clients().is_empty() {
             return Ok(());
         }
@@ -198,7 +195,7 @@ impl<'a> Router<'a> {
     }
 
     /// Removes all but the folder, which is the lock.
-    async fn clear(&self) -> Result<(), IsolatorError> {
+    async fn clear(&self) -> Result<(), Error> {
         tunnel::remove(self).await?;
         resolver::stop(self).await;
         namespace::remove(&self.folder)?;
@@ -219,12 +216,12 @@ impl<'a> Router<'a> {
 }
 
 /// Notes a container in the folder of its router. `servers` has the lines of `resolv.conf` for names outside the group.
-pub(super) fn write_client(
+pub(crate) fn write_client(
     folder: &Path,
     member: &Member,
     address: Ipv4Addr,
     servers: &str,
-) -> Result<(), IsolatorError> {
+) -> Result<(), Error> {
     let text = format!(
         "{}\nhostname {}\n{servers}",
         client_heading(member),
@@ -234,11 +231,11 @@ pub(super) fn write_client(
 }
 
 /// Writes the answers that the resolver in a member's own router has for that member alone.
-pub(super) fn write_answers(
+pub(crate) fn write_answers(
     folder: &Path,
     member: &Member,
     answers: &[(Ipv4Addr, String)],
-) -> Result<(), IsolatorError> {
+) -> Result<(), Error> {
     let path = client_file(folder, member.address).with_added_extension(NAMES);
     let text: String = answers
         .iter()
@@ -258,7 +255,7 @@ fn client_heading(member: &Member) -> String {
     format!("container {}", member.container)
 }
 
-pub(super) fn system(action: &str) -> impl FnOnce(io::Error) -> IsolatorError {
+pub(crate) fn system(action: &str) -> impl FnOnce(io::Error) -> Error {
     let action = action.to_owned();
-    |reason| IsolatorError::System { action, reason }
+    |reason| Error::System { action, reason }
 }

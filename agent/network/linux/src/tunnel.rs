@@ -13,20 +13,20 @@ use extensions::networks::List;
 use nix::net::if_::if_nametoindex;
 use tokio::time::sleep;
 
-use super::super::{invalid, namespace};
 use super::machine::Identity;
 use super::peers;
 use super::router::Router;
 use super::rules::MTU;
 use super::tools::{Helper, command, replace, short_hash, text_of};
-use crate::isolator::IsolatorError;
+use crate::Error;
+use crate::{invalid, namespace};
 
 /// Maximum time for `wireguard-go` to create its link.
 const START_TIMEOUT: Duration = Duration::from_secs(10);
 const START_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Makes the other machines of a list the tunnel's peers. Runs no program if nothing has changed.
-pub(super) async fn apply(router: &Router<'_>, list: &List) -> Result<(), IsolatorError> {
+pub(crate) async fn apply(router: &Router<'_>, list: &List) -> Result<(), Error> {
     let Some(peers) = peers::of(list, &router.clients()) else {
         return Ok(());
     };
@@ -58,10 +58,10 @@ pub(super) async fn apply(router: &Router<'_>, list: &List) -> Result<(), Isolat
 }
 
 /// Returns the machines with which there is no valid handshake.
-pub(super) async fn unanswered(
+pub(crate) async fn unanswered(
     router: &Router<'_>,
     list: &List,
-) -> Result<BTreeSet<IpAddr>, IsolatorError> {
+) -> Result<BTreeSet<IpAddr>, Error> {
     let peers = peers::of(list, &router.clients()).unwrap_or_default();
     if peers.is_empty() {
         return Ok(BTreeSet::new());
@@ -81,11 +81,7 @@ pub(super) async fn unanswered(
 }
 
 /// Runs `wg`. Ends a `wireguard-go` that fails it or hangs, so that the next repair starts another.
-async fn control(
-    router: &Router<'_>,
-    words: &[&str],
-    input: &str,
-) -> Result<String, IsolatorError> {
+async fn control(router: &Router<'_>, words: &[&str], input: &str) -> Result<String, Error> {
     let output = router.run(words, input).await;
     if output.is_err() {
         program(router).stop().await;
@@ -94,7 +90,7 @@ async fn control(
 }
 
 /// Removes the link, if there is one. Its port is free afterwards.
-pub(super) async fn remove(router: &Router<'_>) -> Result<(), IsolatorError> {
+pub(crate) async fn remove(router: &Router<'_>) -> Result<(), Error> {
     // The two files may be missing.
     let _ = fs::remove_file(settings_file(router));
     program(router).stop().await;
@@ -107,7 +103,7 @@ pub(super) async fn remove(router: &Router<'_>) -> Result<(), IsolatorError> {
     Ok(())
 }
 
-async fn create(router: &Router<'_>, identity: &Identity, port: u16) -> Result<(), IsolatorError> {
+async fn create(router: &Router<'_>, identity: &Identity, port: u16) -> Result<(), Error> {
     // `wireguard-go` doesn't report a port that is in use.
     if let Err(error) = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, port)) {
         return Err(invalid(format!(
@@ -135,7 +131,7 @@ async fn create(router: &Router<'_>, identity: &Identity, port: u16) -> Result<(
 }
 
 /// Starts `wireguard-go`, and waits until it has its link.
-async fn start_program(router: &Router<'_>) -> Result<(), IsolatorError> {
+async fn start_program(router: &Router<'_>) -> Result<(), Error> {
     let (program, mut command) = (program(router), command("wireguard-go"));
     command
         .args(["--foreground", &link(router)])

@@ -10,10 +10,9 @@ use extensions::networks::{Obstacle, PublicKey, Subnet};
 use rustix::process::geteuid;
 use tokio::sync::OnceCell;
 
-use super::super::plugin::Plugins;
-use super::super::{failed, invalid};
 use super::tools::{Tools, is_installed, lock, replace, short_hash, text_of};
-use crate::isolator::IsolatorError;
+use crate::Error;
+use crate::{failed, invalid};
 
 /// The folder with the key and the routers. Like them, it ends with a reboot.
 const ROOT: &str = "/run/mesos-networks";
@@ -29,8 +28,8 @@ const PROGRAMS: [(&str, &str); 3] = [
 const TUN: &str = "/dev/net/tun";
 
 #[derive(Debug)]
-pub(super) struct Machine {
-    pub(super) tools: Tools,
+pub(crate) struct Machine {
+    pub(crate) tools: Tools,
     /// A folder in [`ROOT`]. Agents in different network namespaces count as different machines.
     folder: PathBuf,
     has_bridge: bool,
@@ -39,31 +38,31 @@ pub(super) struct Machine {
 
 /// The machine's means for tunnels.
 #[derive(Debug, Clone)]
-pub(super) struct Identity {
-    pub(super) public_key: PublicKey,
+pub(crate) struct Identity {
+    pub(crate) public_key: PublicKey,
     /// The file with the private key. The machine's folder keeps all but root away from it.
-    pub(super) key_file: PathBuf,
+    pub(crate) key_file: PathBuf,
     /// Whether the kernel has WireGuard.
-    pub(super) is_in_kernel: bool,
+    pub(crate) is_in_kernel: bool,
 }
 
 impl Machine {
-    pub(super) fn new(tool_timeout: Duration, has_bridge: bool) -> Self {
+    pub(crate) fn new(tool_timeout: Duration, has_bridge: bool) -> Self {
         let namespace = fs::metadata("/proc/self/ns/net").map_or(0, |it| it.ino());
         Self {
-            tools: Tools(Plugins::new(tool_timeout)),
+            tools: Tools::new(tool_timeout),
             folder: Path::new(ROOT).join(namespace.to_string()),
             has_bridge,
             identity: OnceCell::new(),
         }
     }
 
-    pub(super) fn router_folder(&self, id: &NetworkId) -> PathBuf {
+    pub(crate) fn router_folder(&self, id: &NetworkId) -> PathBuf {
         self.folder.join(short_hash(&id.text()))
     }
 
     /// Creates the machine's folder, which only root can enter.
-    pub(super) fn create_folder(&self) -> Result<(), IsolatorError> {
+    pub(crate) fn create_folder(&self) -> Result<(), Error> {
         let created = DirBuilder::new()
             .recursive(true)
             .mode(0o700)
@@ -71,7 +70,7 @@ impl Machine {
         created.map_err(failed("create", &self.folder))
     }
 
-    pub(super) fn check_programs(&self) -> Result<(), Obstacle> {
+    pub(crate) fn check_programs(&self) -> Result<(), Obstacle> {
         if !geteuid().is_root() {
             return Err(Obstacle::NoRoot);
         }
@@ -79,7 +78,7 @@ impl Machine {
     }
 
     /// Checks that containers can join a network with this subnet.
-    pub(super) fn check(&self, subnet: Subnet) -> Result<(), Obstacle> {
+    pub(crate) fn check(&self, subnet: Subnet) -> Result<(), Obstacle> {
         self.check_programs()?;
         if !self.has_bridge {
             return Err(Obstacle::NoIsolator);
@@ -99,7 +98,7 @@ impl Machine {
     }
 
     /// Returns the means for tunnels. The first call after a boot creates the key.
-    pub(super) async fn identity(&self) -> Result<Identity, Obstacle> {
+    pub(crate) async fn identity(&self) -> Result<Identity, Obstacle> {
         self.check_programs()?;
         require(("wg", "wireguard-tools"))?;
         let identity = self.identity.get_or_try_init(|| self.find_identity()).await;
@@ -116,7 +115,7 @@ impl Machine {
         Ok(identity.clone())
     }
 
-    async fn find_identity(&self) -> Result<Identity, IsolatorError> {
+    async fn find_identity(&self) -> Result<Identity, Error> {
         self.create_folder()?;
         let folder = self.folder.join("key");
         let _lock = lock(&folder).await?;

@@ -5,7 +5,7 @@ use extensions::networks::List;
 use serde_json::json;
 
 /// Returns a list in which `db` has an instance on each of two machines, and `web` none.
-pub(super) fn list() -> List {
+pub(crate) fn list() -> List {
     let key = |digit: &str| format!("{}=", digit.repeat(43));
     let db = json!({"address": "10.232.0.2", "instances": ["10.232.1.1", "10.232.1.2"]});
     let list = json!({
@@ -19,7 +19,7 @@ pub(super) fn list() -> List {
     serde_json::from_value(list).unwrap()
 }
 
-pub(super) fn id(framework: &str, group: &str) -> NetworkId {
+pub(crate) fn id(framework: &str, group: &str) -> NetworkId {
     NetworkId {
         framework: framework.into(),
         group: group.parse().unwrap(),

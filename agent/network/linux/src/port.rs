@@ -8,27 +8,27 @@ use std::sync::Arc;
 use agent_network::{Call, Member, Names, NetworkId, Routers, Stored, Survey};
 use extensions::networks::{List, Subnet};
 
-use super::super::namespace;
 use super::machine::Machine;
 use super::member::{self, Note};
 use super::router::{self, Router};
 use super::store::Store;
 use super::{probes, resolver, tunnel};
-use crate::blocking;
-use crate::isolator::IsolatorError;
+use crate::Error;
+use crate::namespace;
+use agent_processes::blocking;
 
 #[derive(Debug, Clone)]
-pub(super) struct LinuxRouters {
-    pub(super) machine: Arc<Machine>,
-    pub(super) store: Arc<Store>,
+pub(crate) struct LinuxRouters {
+    pub(crate) machine: Arc<Machine>,
+    pub(crate) store: Arc<Store>,
     /// The folder with a folder for each container.
-    pub(super) containers: PathBuf,
-    pub(super) probe_port: Option<u16>,
+    pub(crate) containers: PathBuf,
+    pub(crate) probe_port: Option<u16>,
 }
 
 /// Does work that may block on another thread, once the call is polled.
 fn call<T: Send + 'static>(
-    work: impl Future<Output = Result<T, IsolatorError>> + Send + 'static,
+    work: impl Future<Output = Result<T, Error>> + Send + 'static,
 ) -> Call<T> {
     Box::pin(async {
         let done = blocking::spawn(work).await.ok_or("the agent is stopping")?;
@@ -37,11 +37,11 @@ fn call<T: Send + 'static>(
 }
 
 impl LinuxRouters {
-    pub(super) fn folder_of(&self, member: &Member) -> PathBuf {
+    pub(crate) fn folder_of(&self, member: &Member) -> PathBuf {
         self.containers.join(member.container.as_str())
     }
 
-    fn read_all(&self) -> Result<Stored, IsolatorError> {
+    fn read_all(&self) -> Result<Stored, Error> {
         let (lists, mut members) = (self.store.read_all()?, Vec::new());
         let folders = self.containers.read_dir().into_iter().flatten().flatten();
         // No namespace is left after a reboot.

@@ -11,9 +11,9 @@ use extensions::networks::List;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::super::failed;
 use super::tools::{replace, short_hash};
-use crate::isolator::IsolatorError;
+use crate::Error;
+use crate::failed;
 
 /// Folder in `--work_dir` with a file for each list.
 const FOLDER: &str = "isolators/network/groups";
@@ -28,10 +28,10 @@ struct Versioned<T> {
 }
 
 #[derive(Debug)]
-pub(super) struct Store(PathBuf);
+pub(crate) struct Store(PathBuf);
 
 impl Store {
-    pub(super) fn new(work_dir: &Path) -> Self {
+    pub(crate) fn new(work_dir: &Path) -> Self {
         Self(work_dir.join(FOLDER))
     }
 
@@ -39,7 +39,7 @@ impl Store {
         self.0.join(format!("{}.json", short_hash(&id.text())))
     }
 
-    pub(super) fn read_all(&self) -> Result<Vec<(NetworkId, List)>, IsolatorError> {
+    pub(crate) fn read_all(&self) -> Result<Vec<(NetworkId, List)>, Error> {
         let paths = self
             .0
             .read_dir()
@@ -51,18 +51,18 @@ impl Store {
         paths.filter_map(|it| read(&it).transpose()).collect()
     }
 
-    pub(super) fn write(&self, id: &NetworkId, list: &List) -> Result<(), IsolatorError> {
+    pub(crate) fn write(&self, id: &NetworkId, list: &List) -> Result<(), Error> {
         fs::create_dir_all(&self.0).map_err(failed("create", &self.0))?;
         write(&self.path(id), &(id, list))
     }
 
-    pub(super) fn remove(&self, id: &NetworkId) {
+    pub(crate) fn remove(&self, id: &NetworkId) {
         // A list that stays expires under the next agent.
         let _ = fs::remove_file(self.path(id));
     }
 }
 
-pub(super) fn write(path: &Path, content: &impl Serialize) -> Result<(), IsolatorError> {
+pub(crate) fn write(path: &Path, content: &impl Serialize) -> Result<(), Error> {
     let version = VERSION;
     replace(
         path,
@@ -71,7 +71,7 @@ pub(super) fn write(path: &Path, content: &impl Serialize) -> Result<(), Isolato
 }
 
 /// Reads a file. Returns `None` if it is missing, or if a power cut has damaged it.
-pub(super) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, IsolatorError> {
+pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, Error> {
     let text = match fs::read(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         text => text.map_err(failed("read", path))?,
@@ -91,8 +91,8 @@ pub(super) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, Isolat
 mod tests {
     use serde_json::json;
 
-    use super::super::fixtures::{id, list};
     use super::*;
+    use crate::fixtures::{id, list};
 
     #[test]
     fn the_first_format_opens_a_damaged_file_goes_and_a_later_format_is_refused() {

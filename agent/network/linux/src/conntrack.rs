@@ -28,21 +28,25 @@ const CTA_PROTO_DST_PORT: u16 = 3;
 
 /// A flow of UDP over IPv4.
 #[derive(Debug)]
-pub(super) struct UdpFlow {
+pub(crate) struct UdpFlow {
     /// The address and port to which the client sends.
-    pub(super) destination: Ipv4Addr,
+    pub(crate) destination: Ipv4Addr,
     port: u16,
     /// The address to which the rules have translated that.
-    pub(super) receiver: Ipv4Addr,
+    pub(crate) receiver: Ipv4Addr,
 }
 
 /// Removes the flows of UDP over IPv4 to these ports of this machine. Blocks.
-pub(super) fn forget_udp(ports: &[u16]) -> io::Result<()> {
+///
+/// # Errors
+///
+/// Fails if the kernel refuses.
+pub fn forget_udp(ports: &[u16]) -> io::Result<()> {
     forget_udp_if(|flow| ports.contains(&flow.port) && is_local(flow.destination))
 }
 
 /// Removes flows in the namespace of this thread. Blocks.
-pub(super) fn forget_udp_if(is_stale: impl Fn(&UdpFlow) -> bool) -> io::Result<()> {
+pub(crate) fn forget_udp_if(is_stale: impl Fn(&UdpFlow) -> bool) -> io::Result<()> {
     let mut kernel = Netlink::open(SockProtocol::NetlinkNetFilter)?;
     let mut flows = Vec::new();
     kernel.list(GET, &IPV4, |flow| {
