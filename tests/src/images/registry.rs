@@ -118,6 +118,12 @@ impl Registry {
         self.tag(name, &self.add_image(name, image))
     }
 
+    /// Deletes all tags and digests of a repository.
+    pub fn delete(&self, repository: &str) {
+        let repositories = self.folder.path().join("docker/registry/v2/repositories");
+        fs::remove_dir_all(repositories.join(repository)).unwrap();
+    }
+
     /// Adds an index of images for several platforms.
     pub fn push_index(&self, name: &str, images: &[&TestImage]) -> String {
         for image in images {

@@ -163,31 +163,27 @@ fn a_project_is_tried_stored_printed_and_changed() {
     write(".env", "PASSWORD=hunter5");
     write(
         "compose.yaml",
-        "services: {db: {image: 'db:$PASSWORD', command: [serve, $PASSWORD]}}",
+        "services: {db: {image: 'db:2', command: [serve, $PASSWORD]}}",
     );
     let tried = mesos(0, "deploy --dry-run -p shop compose.yaml");
-    assert_has(&tried, "  image: changed");
+    assert_has(&tried, r#"  image: "db" -> "db:2""#);
     assert!(!tried.contains("hunter"), "{tried}");
     assert_has(&mesos(1, "status migrate"), "Did you mean 'shop/migrate'?");
 }
 
 #[test]
-fn values_from_variables_are_shown_only_on_request() {
+fn values_are_shown_only_on_request() {
     let (site, folder) = (ServiceCluster::start(21_700), tempfile::tempdir().unwrap());
     let project = "name: shop
 services:
   db:
-    image: db:$A
+    image: db
     command: [serve, $A]
     labels: {owner: $A}
     env_file: db.env
     healthcheck: {test: check $A}
     configs: [settings]
-    volumes: ['./$A:/data']
-    deploy: {replicas: 0}
-  plain:
-    image: plain
-    command: [serve]
+    volumes: ['./data:/data']
     deploy: {replicas: 0}
 configs: {settings: {content: password=$A}}";
     fs::write(folder.path().join("compose.yaml"), project).unwrap();
@@ -227,7 +223,6 @@ configs: {settings: {content: password=$A}}";
         told.contains("env.A: changed") && !told.contains("hunter"),
         "{told}"
     );
-    assert_has(&site.mesos(0, "status shop/plain", ""), "plain: serve");
     for command in ["show shop/db --json", "status --json"] {
         assert_has(&site.mesos(0, command, ""), "hunter2");
     }

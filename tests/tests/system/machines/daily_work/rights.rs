@@ -186,7 +186,8 @@ fn publish_a_web_site(office: &Office) {
         "pid=$(pgrep -f ^mesos-proxy); stat -c %U /proc/$pid; grep -Po 'Cap(Eff|Bnd):\\s*0*\\K.*' /proc/$pid/status
         ss -Hltnp | grep -cE \":(80|443|8080) .*pid=$pid,\"",
     );
-    assert_eq!(proxy, "mesos-proxy\n400\n400\n3");
+    // Each port has a socket for IPv4, and one for IPv6.
+    assert_eq!(proxy, "mesos-proxy\n400\n400\n6");
     for port in [5050, 5051, 5054, 5055] {
         let command = deploy_site("other", &format!("ports: [{{publish: {port}}}]"));
         assert_refused(server, &command, "one of the cluster's daemons");

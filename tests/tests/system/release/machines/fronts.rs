@@ -42,7 +42,7 @@ mem: 128
 constraints: [hostname UNIQUE]
 private_network: true";
 
-fn as_member(command: &str) -> String {
+pub(super) fn as_member(command: &str) -> String {
     format!("export XDG_CONFIG_HOME=/root/ann; {command}")
 }
 
@@ -56,14 +56,14 @@ fn blocks(language: &str) -> Vec<String> {
         .collect()
 }
 
-fn write(machine: &Machine, path: &str, text: &str) {
+pub(super) fn write(machine: &Machine, path: &str, text: &str) {
     let path = machine.path(&format!("/root/{path}"));
     fs::create_dir_all(path.parent().unwrap()).unwrap();
     fs::write(path, text).unwrap();
 }
 
 /// Starts a cluster with the team `acme`, and with these images on both machines.
-fn start_cluster(machines: &Machines, images: &[(&str, tests::images::TestImage)]) {
+pub(super) fn start_cluster(machines: &Machines, images: &[(&str, tests::images::TestImage)]) {
     let (server, agent) = (&machines[SERVER], &machines[AGENT]);
     for machine in [server, agent] {
         machine.run("apt install ./mesos_*.deb; echo /images > /etc/mesos-agent/docker_registry");
@@ -178,11 +178,8 @@ fn two_sites_have_certificates_through_a_rollout_a_renewal_and_a_reboot() {
     let with_database = files[1].replace("services:\n", "services:\n  db: {image: nginx}\n");
     write(server, "blog/compose.yaml", &files[1]);
     write(server, "shop/compose.yaml", &with_database);
-    assert_refused(
-        server,
-        &as_member("mesos deploy blog"),
-        "'acme/proxy', which does not exist",
-    );
+    let alone = server.run(&as_member("mesos deploy --dry-run blog 2>&1"));
+    assert!(alone.contains("'acme/proxy' does not exist"), "{alone}");
     assert_refused(server, &as_member("mesos deploy proxy"), "publish_ports 80");
     server.run(&commands[0]);
     // The front is on the server and the sites are on the agent, so requests pass a tunnel.
@@ -213,7 +210,16 @@ fn two_sites_have_certificates_through_a_rollout_a_renewal_and_a_reboot() {
     server.run(&reach("shop/web", "db"));
     assert_refused(server, &reach("proxy/caddy", "db"), "bad address");
     let added = &open_ports(&machines) - &of_cluster;
-    assert_eq!(added, [(SERVER, 80), (SERVER, 443)].into());
+    // Clients on IPv6 need the proxy, which has a port of its own.
+    let of_proxies = (SERVER..=AGENT).map(|number| {
+        let port = r#"ss -4Hltne | grep "uid:$(id -u mesos-proxy) " | grep -Po ':\K3\d{4} '"#;
+        (number, machines[number].run(port).trim().parse().unwrap())
+    });
+    assert_eq!(
+        added,
+        of_proxies.chain([(SERVER, 80), (SERVER, 443)]).collect()
+    );
+    server.run("curl -sfk --resolve blog.example.com:443:[::1] https://blog.example.com");
 
     other_teams_join_only_the_front(server);
 

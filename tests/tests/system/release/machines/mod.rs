@@ -1,5 +1,6 @@
 //! Further scenarios on whole machines. They use the helpers of [`crate::machines`].
 
+mod apache_site;
 mod by_hand;
 mod daily_work;
 mod detached_batch;
@@ -19,5 +20,6 @@ mod ports_and_limits;
 mod private_networks;
 mod restores;
 mod second_year;
+mod self_hosting;
 mod stories;
 mod workflows;

@@ -21,7 +21,7 @@ use crate::machines::{await_agent, machines};
 const PROGRAM: &str = "echo >> /starts; trap 'exit 0' TERM
 until rm /tmp/crash 2> /dev/null; do sleep 0.1; done; exit 1";
 
-/// The commands of the stories. Each place defines `deploy`, `inside`, `project` and `back_up`.
+/// The commands of the stories. Each place defines further ones.
 const COMMANDS: &str = r#"
 up() { if deploy "$@" >&2; then echo ok; else echo failed; fi > result; }
 begin() { up; inside app sh -c 'echo kept > /data/note'; }
@@ -39,6 +39,9 @@ deploy() { docker-compose up --detach ${1:+--pull=always}; }
 inside() { docker-compose exec -T "$@"; }
 back_up() { project stop; project start; }
 project() { docker-compose "${@/remove/down}" ${REMOVE:+--volumes}; }
+down() { project remove; }
+rename() { docker-compose rm --stop --force "$1"; edit "s/ $1:/ $2:/"; }
+import() { project stop; docker-compose run --rm -T -v "$PWD/$1:/new" app sh -c 'rm /data/*; cp /new/* /data'; project start; }
 "#;
 
 const WITH_MESOS: &str = r#"
@@ -46,6 +49,9 @@ deploy() { mesos deploy . ${1:+--pull}; }
 inside() { mesos exec "$NAME/$1" -- "${@:2}"; }
 back_up() { mesos volumes export "$NAME" "../$NAME.backup"; }
 project() { mesos "$1" "$NAME" ${REMOVE:+--destroy-volumes}; }
+down() { mesos remove "$NAME" --keep-volumes; }
+rename() { mesos remove "$NAME/$1" --keep-volumes; edit "s/ $1:/ $2:/"; }
+import() { project stop; mesos volumes import "$NAME/data" "$1" --replace; project start; }
 "#;
 
 enum Step {
@@ -70,6 +76,8 @@ const ALWAYS: &str = "    restart: always";
 
 const SERVER_AND_PEER: &str = "    command: [sh, -c, 'httpd -h /etc -p 9000; exec sh /program']
   peer: {image: '${REGISTRY}checked:1', healthcheck: {disable: true}}";
+
+const NAMED_VOLUME: &str = "    restart: always\n    volumes: ['data:/data']\nvolumes: {data: }";
 
 const USUAL: Story = Story {
     name: "",
@@ -190,6 +198,48 @@ volumes: {shared: }",
         )],
         end: "ok: first two, start 1, data b",
         own_end: Some("ok: first two, start 1, data a b"),
+    },
+    Story {
+        name: "a changed setting fails on a volume",
+        keys: "    command: [sh, -c, '[ $$WORD != two ] && exec sh /program']",
+        steps: &[Run("begin; edit s/one/two/; up")],
+        end: "ok: down",
+        own_end: Some("failed: first one, start 2, data kept"),
+    },
+    Story {
+        name: "you copy other files over those that a service has changed",
+        keys: "    volumes: ['./data:/data']",
+        steps: &[Run(
+            "mkdir data; echo a1 > data/a; up; inside app sh -c 'echo own | tee /data/a /data/b'
+            echo a2 > data/a; echo c2 > data/c; edit s/one/two/; up",
+        )],
+        end: "ok: first two, start 1, data a2 own c2",
+        own_end: Some("failed: first two, start 1, data own own"),
+    },
+    Story {
+        name: "existing data replaces that of a trial",
+        keys: NAMED_VOLUME,
+        steps: &[Run("begin; mkdir old; echo final > old/db; import old")],
+        end: "ok: first one, start 2, data final",
+        ..USUAL
+    },
+    Story {
+        name: "a service is renamed after a pull",
+        keys: NAMED_VOLUME,
+        steps: &[
+            Run("begin; rename app old; up"),
+            Push,
+            Run("up pull; rename old app; up"),
+        ],
+        end: "ok: second one, start 1, data kept",
+        ..USUAL
+    },
+    Story {
+        name: "down without volumes",
+        keys: NAMED_VOLUME,
+        steps: &[Run("begin; down; up")],
+        end: "ok: first one, start 1, data kept",
+        ..USUAL
     },
     Story {
         name: "a service listens on its own name",

@@ -1,7 +1,7 @@
 //! Images and networks on an agent without Docker.
 
 mod compose;
-mod concealed;
+mod tags;
 mod volumes;
 
 use std::io::{Read as _, Write as _};
@@ -90,15 +90,15 @@ impl ImageHost {
 
     fn add_agent(&self, port: u16, flags: &[&str]) -> Agent {
         let mut command = daemon(&self.network.hosts[0], "mesos-agent");
+        let has_folder = !flags
+            .iter()
+            .any(|flag| flag.starts_with("--docker_registry="));
         command
             .args([
                 format!("--master={}", self.master),
                 format!("--port={port}"),
             ])
-            .arg(format!(
-                "--docker_registry={}",
-                self.folder.path().display()
-            ))
+            .args(has_folder.then(|| format!("--docker_registry={}", self.folder.path().display())))
             .arg("--registration_backoff_factor=10ms")
             .arg("--resources=cpus:8;mem:4096;disk:1000")
             .args(flags);

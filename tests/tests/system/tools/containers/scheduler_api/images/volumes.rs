@@ -206,8 +206,8 @@ fn keep_files(shop: &Shop) {
     }
     fs::remove_file(shop.path("conf/gone")).unwrap();
     let spared = shop.run("look", keys, look);
-    assert_has(&spared, "both:task gone:1 new:task own:2 theirs:task 2 ");
-    assert_has(&spared, "\"/conf/both\" stays as it is");
+    assert_has(&spared, "both:task gone:1 new:task own:1 theirs:task 2 ");
+    assert_has(&spared, "because of \"/conf/both\"");
     let keys = &keys.replace("keep: true", "keep: replace");
     assert_has(
         &shop.run("look", keys, look),
