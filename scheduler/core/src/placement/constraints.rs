@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::AgentId;
 use regex::Regex;
 
+use super::attributes::is_equal;
 use crate::spec::{Constraint, Operator, Task};
 use crate::state::{Agent, Shortage};
 
@@ -145,7 +146,8 @@ impl Rule<'_> {
         match operator {
             Operator::Unique => count == 0,
             Operator::MaxPer(most) => count < *most,
-            Operator::Is(wanted) | Operator::Cluster(Some(wanted)) => value == wanted,
+            Operator::Is(wanted) => is_equal(value, wanted),
+            Operator::Cluster(Some(wanted)) => value == wanted,
             Operator::Cluster(None) => count > 0 || self.counts.is_empty(),
             Operator::Like(_) => is_match(),
             Operator::Unlike(_) => !is_match(),

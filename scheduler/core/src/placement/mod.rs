@@ -2,6 +2,7 @@
 
 mod abilities;
 mod arguments;
+mod attributes;
 mod constraints;
 mod container;
 mod disks;
@@ -29,9 +30,8 @@ use std::collections::BTreeMap;
 
 use messages::v1;
 use model::AgentId;
-use model::attributes::v0_value;
-use model::resources::V0Value;
 
+use self::attributes::attribute_text;
 use crate::state::{Agent, NetworkSupport};
 
 impl Agent {
@@ -42,11 +42,9 @@ impl Agent {
         attributes: &[v1::Attribute],
         domain: Option<&v1::DomainInfo>,
     ) -> Self {
-        let text = |attribute: &v1::Attribute| match v0_value(attribute) {
-            V0Value::Number(number) => (attribute.name.clone(), number.to_string()),
-            V0Value::Text(text) => (attribute.name.clone(), text),
-        };
-        let mut attributes: BTreeMap<_, _> = attributes.iter().map(text).collect();
+        let text = |attribute: &v1::Attribute| (attribute.name.clone(), attribute_text(attribute));
+        // Of a repeated attribute, Marathon takes the first value.
+        let mut attributes: BTreeMap<_, _> = attributes.iter().rev().map(text).collect();
         if let Some(domain) = domain.and_then(|it| it.fault_domain.as_ref()) {
             attributes.insert("@region".to_owned(), domain.region.name.clone());
             attributes.insert("@zone".to_owned(), domain.zone.name.clone());
