@@ -22,7 +22,7 @@ use crate::find;
 use crate::output::hints::quote;
 use crate::output::{note, print_hint, print_text, some_of};
 use crate::scheduler::evacuate::Evacuate;
-use crate::scheduler::volumes::ServiceVolumes;
+use crate::scheduler::volumes::{FOREIGN_LOSS, ServiceVolumes};
 
 /// Time without progress after which the user is told what a drain can wait for.
 const STALL_NOTE_DELAY: Duration = Duration::from_secs(15);
@@ -146,7 +146,7 @@ impl Drain {
         agent: &MissingAgent,
     ) -> Result<(), Box<dyn Error>> {
         self.evacuate.ask(&format!(
-            "{} Its tasks will count as ended.{}",
+            "{} Its tasks will count as ended. {FOREIGN_LOSS}{}",
             describe(agent),
             ServiceVolumes::read(cluster)
                 .await

@@ -19,7 +19,7 @@ use setup::protocol::{Listing, Request};
 use super::operator::{call, send};
 use crate::agent_name::{id_of, missing};
 use crate::batches::hosted::uncollected_on;
-use crate::output::{Format, note, print_hint, print_pretty, print_text};
+use crate::output::{Format, ask_user, note, print_hint, print_pretty, print_text};
 use crate::roster::{Views, await_applied, describe};
 use crate::scheduler::volumes::ServiceVolumes;
 use crate::table::table;
@@ -39,7 +39,7 @@ enum MachinesCommand {
     Remove {
         /// The machine's address or name.
         machine: String,
-        /// Also removes a machine that runs tasks, and kills them.
+        /// Also removes a machine that has persistent volumes or runs tasks, and kills those.
         #[arg(long)]
         force: bool,
     },
@@ -134,7 +134,12 @@ async fn remove_machine(
     );
     ids.sort();
     ids.dedup();
-    let loss = ServiceVolumes::read(cluster).await.loss_of(&ids);
+    let volumes = ServiceVolumes::read(cluster).await;
+    let foreign = volumes.foreign_loss(agents.iter().copied());
+    let loss: Vec<_> = volumes.loss_of(&ids).into_iter().chain(foreign).collect();
+    if !loss.is_empty() && !is_server {
+        ask_user(&loss.join(" "), force, "--force")?;
+    }
     let loss = loss.into_iter().chain(uncollected_on(cluster, &ids).await);
     operate::<()>(Request::RemoveMachine(address)).await?;
     for value in ids {

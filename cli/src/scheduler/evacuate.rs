@@ -9,11 +9,13 @@ use clap::Args;
 use client::cluster::Cluster;
 use http::Method;
 use messages::v1::Task;
+use messages::v1::master::response::get_agents::Agent;
 use messages::v1::master::response::get_frameworks::Framework;
 use scheduler_core::spec::units::parse_duration;
 use scheduler_formats::status::Evacuation;
 use tokio::time::{Instant, sleep};
 
+use super::volumes::ServiceVolumes;
 use super::{Scheduler, SchedulerError, id};
 use crate::agent_name::id_of;
 use crate::batches::hosted::uncollected_on;
@@ -61,6 +63,17 @@ impl Evacuate {
         is_final: bool,
     ) -> Result<Evacuated<'a>, Box<dyn Error>> {
         let (evacuated, tasks) = self.survey(cluster, agents).await?;
+        let all = cluster.agents().await?.agents;
+        let is_emptied = |agent: &&Agent| evacuated.agents.iter().any(|id| id == id_of(agent));
+        if is_final && !self.yes {
+            let volumes = ServiceVolumes::read(cluster).await;
+            // The next question covers the volumes of running services.
+            let own = volumes
+                .loss_of(&evacuated.agents)
+                .filter(|_| tasks.bound.is_empty());
+            let foreign = volumes.foreign_loss(all.iter().filter(is_emptied));
+            (own.iter().chain(&foreign)).try_for_each(|warning| self.ask(warning))?;
+        }
         if !tasks.bound.is_empty() && !self.yes {
             let names = some_of(&tasks.bound);
             let mut warning = format!(
@@ -79,9 +92,8 @@ impl Evacuate {
             Some(warning) => note(&warning),
             None => {}
         }
-        let all = cluster.agents().await?.agents;
         let mut others = all.iter().filter(|it| it.active && !it.deactivated());
-        let can_move = others.any(|it| !evacuated.agents.iter().any(|id| id == id_of(it)));
+        let can_move = others.any(|agent| !is_emptied(&agent));
         let left = tokio::select! {
             left = evacuated.wait(can_move, self.move_timeout) => left?,
             () = daemon::interrupted() => return Err(evacuated.cancel().await),

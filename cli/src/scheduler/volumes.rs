@@ -10,6 +10,7 @@ use client::agent_client::AgentClient;
 use client::cluster::Cluster;
 use http::Method;
 use messages::v1::agent::{Call, call};
+use messages::v1::master::response::get_agents::Agent;
 use scheduler_core::VolumeId;
 use scheduler_formats::status::VolumeStatus;
 
@@ -20,6 +21,10 @@ use crate::output::some_of;
 
 /// Maximum time for asking agents for their folders.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The consequence of marking an agent as gone, for the volumes of other frameworks.
+pub(crate) const FOREIGN_LOSS: &str =
+    "A framework such as Marathon starts its tasks on new, empty volumes once their agent is gone.";
 
 /// The volumes of all schedulers that answer.
 pub(crate) struct ServiceVolumes<'a> {
@@ -93,6 +98,22 @@ impl<'a> ServiceVolumes<'a> {
             "It has the only current copy of {}. The services wait until the machine joins again, or until \
              `mesos volumes import VOLUME FILE` or `mesos abandon NAME`.",
             some_of(&names)
+        ))
+    }
+
+    /// Describes the persistent volumes on these agents that belong to other frameworks. Returns `None` if they have none.
+    pub(crate) fn foreign_loss<'b>(
+        &self,
+        agents: impl Iterator<Item = &'b Agent>,
+    ) -> Option<String> {
+        let disks = agents.flat_map(|agent| &agent.total_resources);
+        let ids = disks
+            .filter_map(|resource| Some(resource.disk.as_ref()?.persistence.as_ref()?.id.clone()));
+        let foreign: Vec<_> = ids.filter(|id| self.get(id).is_none()).collect();
+        foreign.first()?;
+        Some(format!(
+            "It has the persistent volumes {}. {FOREIGN_LOSS}",
+            some_of(&foreign)
         ))
     }
 

@@ -32,7 +32,11 @@ pub(super) fn lose_the_machine(machines: &mut Machines) {
     machines[CLONE].cut_power();
 
     let laptop = &machines[LAPTOP];
-    let printed = laptop.wait_until(&format!("mesos machines remove 10.0.0.{CLONE}"));
+    let remove = format!("mesos machines remove 10.0.0.{CLONE}");
+    laptop.wait_until(&format!(
+        "({remove} 2>&1 || true) | grep 'only current copy'"
+    ));
+    let printed = laptop.run(&format!("{remove} --force"));
     assert!(printed.contains("mesos volumes import"), "{printed}");
     laptop.wait_until("mesos status shop/db | grep 'mesos volumes import shop/db'");
     assert_refused(laptop, "mesos abandon shop/db", "'data' of shop/db");
