@@ -1,12 +1,14 @@
 //! The addresses that a daemon listens on and advertises.
 
 mod choice;
+mod identity;
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use self::identity::Identity;
 use crate::flags::{FlagError, Flags};
 use runtime::Node;
 use thiserror::Error;
@@ -94,14 +96,21 @@ impl Address {
         // Drivers have no work directory.
         let work_dir: Option<PathBuf> = flags.get("work_dir").unwrap_or_default();
         let remote = cluster.filter(|it| !is_here(it));
+        let identity = work_dir.as_deref().and_then(Identity::of);
+        let has_moved = identity.as_ref().is_some_and(|identity| identity.has_moved);
+        let apaches = has_moved.then(identity::apaches_address).flatten();
         let mut chosen = None;
-        let mut own_ip = || match remote {
-            Some(cluster) => *chosen.insert(choice::choose(hosts(cluster), work_dir.as_deref())),
-            None => choice::default_route(),
+        let mut own_ip = || match (apaches, remote) {
+            (Some(ip), _) => ip,
+            (None, Some(cluster)) => {
+                *chosen.insert(choice::choose(hosts(cluster), work_dir.as_deref()))
+            }
+            (None, None) => choice::default_route(),
         };
-        let stays_local = is_auto && remote.is_none();
+        let stays_local = is_auto && remote.is_none() && !has_moved;
         let listen_ip = match ip {
             Some(ip) => ip,
+            None if has_moved => Ipv4Addr::UNSPECIFIED.into(),
             None if stays_local => Ipv4Addr::LOCALHOST.into(),
             None => own_ip(),
         };
@@ -136,7 +145,10 @@ impl Address {
         }
         let hostname = match hostname {
             Some(hostname) => hostname,
-            None if flags.get::<bool>("hostname_lookup")? => host_name(public_ip),
+            None if flags.get::<bool>("hostname_lookup")? => match &identity {
+                Some(identity) => identity.host_name(public_ip),
+                None => identity::earlier_host_name(public_ip),
+            },
             None => public_ip.to_string(),
         };
         Ok(Self {
@@ -151,10 +163,19 @@ impl Address {
         })
     }
 
-    /// Records an address that the daemon has chosen itself, so that it keeps it when the routes change. Call it before
-    /// anything else is written to the work directory.
+    /// Records the rules for the daemon's name, and an address that it has chosen itself, so that it keeps both. Call it
+    /// before anything else is written to the work directory.
     pub fn remember(&self, work_dir: Option<&Path>) {
-        if let Some((ip, work_dir)) = self.chosen.zip(work_dir)
+        let Some(work_dir) = work_dir else {
+            return;
+        };
+        let public = self.advertise.unwrap_or(self.listen).ip();
+        if let Some(identity) = Identity::of(work_dir)
+            && let Err(error) = identity.record(public, &self.hostname, work_dir)
+        {
+            warn!(%error, "can't record the host name in --work_dir, so it may change; set --hostname");
+        }
+        if let Some(ip) = self.chosen
             && let Err(error) = choice::record(ip, work_dir)
         {
             warn!(%error, "can't record the address {ip} in --work_dir, so it may change; set --ip");
@@ -279,24 +300,6 @@ fn bool_variable(
             name,
             value: value.to_owned(),
         }),
-    }
-}
-
-/// Returns the host's name: `localhost` for loopback, else the system's host name if it resolves to
-/// `ip`, else the address.
-fn host_name(ip: IpAddr) -> String {
-    if ip.is_loopback() {
-        return "localhost".to_owned();
-    }
-    let name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    let name = name.trim();
-    let leads_here = (name, 0)
-        .to_socket_addrs()
-        .is_ok_and(|mut addresses| addresses.any(|address| address.ip() == ip));
-    if leads_here {
-        name.to_owned()
-    } else {
-        ip.to_string()
     }
 }
 

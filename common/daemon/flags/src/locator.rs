@@ -46,10 +46,18 @@ impl MasterLocator {
     ///
     /// If the file can't be read, or the text locates no master.
     pub fn read(text: &str) -> Result<Self, LocatorError> {
+        let read = |path: &str| {
+            read_value(Path::new(path)).map_err(|error| LocatorError::File(path.to_owned(), error))
+        };
         match text.trim().strip_prefix("file://") {
-            Some(path) => read_value(Path::new(path))
-                .map_err(|error| LocatorError::File(path.to_owned(), error))?
-                .parse(),
+            Some(path) => {
+                let content = read(path)?;
+                // Sites keep ZooKeeper's password in a second file, which /etc/mesos/zk names.
+                match content.strip_prefix("file://") {
+                    Some(path) => read(path)?.parse(),
+                    None => content.parse(),
+                }
+            }
             None => text.parse(),
         }
     }

@@ -10,7 +10,7 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 
 /// The file in the work directory with the chosen address. Daemons that share the directory share the address.
-const RECORD: &str = "address";
+pub(super) const RECORD: &str = "address";
 
 /// Entries of a work directory that don't show that its daemon has run.
 const NO_STATE: [&str; 2] = ["lost+found", "scheduler"];
@@ -35,15 +35,20 @@ pub(super) fn record(ip: IpAddr, work_dir: &Path) -> io::Result<()> {
     if recorded(work_dir).is_some_and(|it| it == ip || !it.is_loopback()) {
         return Ok(());
     }
+    write(work_dir, RECORD, &ip.to_string())
+}
+
+/// Replaces a file in the work directory with one line.
+pub(super) fn write(work_dir: &Path, name: &str, line: &str) -> io::Result<()> {
     DirBuilder::new()
         .recursive(true)
         .mode(0o755)
         .create(work_dir)?;
     // Another daemon may read the file at any time.
-    let new = work_dir.join(format!(".{RECORD}.{}", std::process::id()));
-    fs::write(&new, format!("{ip}\n"))?;
+    let new = work_dir.join(format!(".{name}.{}", std::process::id()));
+    fs::write(&new, format!("{line}\n"))?;
     fs::File::open(&new)?.sync_all()?;
-    fs::rename(new, work_dir.join(RECORD))
+    fs::rename(new, work_dir.join(name))
 }
 
 fn recorded(work_dir: &Path) -> Option<IpAddr> {
@@ -51,7 +56,7 @@ fn recorded(work_dir: &Path) -> Option<IpAddr> {
     text.trim().parse().ok()
 }
 
-fn has_state(work_dir: &Path) -> bool {
+pub(super) fn has_state(work_dir: &Path) -> bool {
     let entries = fs::read_dir(work_dir).into_iter().flatten().flatten();
     let mut names = entries.map(|it| it.file_name().to_string_lossy().into_owned());
     names.any(|name| !name.starts_with('.') && name != RECORD && !NO_STATE.contains(&name.as_str()))

@@ -302,7 +302,7 @@ impl Nodes {
         match repeat(|| self.session.read(node)).await {
             Ok(_) => Err(LogError::Refused(format!(
                 "The {daemon}s of {system} have led this cluster, and this {daemon} has no copy of their {name}. \
-                 Start them again until it has copied it. To begin with an empty {name}, delete the \
+                 Install and start them again until it has copied it. To begin with an empty {name}, delete the \
                  node {root}{node} in ZooKeeper"
             ))),
             Err(ZkError::NoNode) => Ok(()),

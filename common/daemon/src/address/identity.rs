@@ -1,0 +1,134 @@
+//! The name of a daemon that was given none, and whether its machine has moved from Apache Mesos.
+//!
+//! Whitelists, maintenance schedules and constraints have the names of machines, and a master refuses an agent that
+//! returns with another name. So the first start on a work directory records which rules it follows.
+
+use std::fs;
+use std::io;
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use super::choice;
+
+/// The file in the work directory. The number is the version of its format.
+const RECORD: &str = ".identity-1.json";
+
+/// Entries of a work directory that only Apache Mesos writes, and those that only our daemons do.
+const OF_APACHE: [&str; 2] = ["meta/slaves", "replicated_log/CURRENT"];
+const OWN: [&str; 4] = [
+    choice::RECORD,
+    "meta/agent.redb",
+    "registry_copy",
+    "replicated_log/registry.redb",
+];
+
+/// The rules by which a daemon names itself.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Identity {
+    /// Whether Apache Mesos has used the work directory before our daemons.
+    pub(super) has_moved: bool,
+    /// The first address with its name, for a start during an outage of DNS.
+    first: Option<(IpAddr, String)>,
+}
+
+impl Identity {
+    /// Returns `None` for a work directory that release 1.14 or an earlier one has used.
+    pub(super) fn of(work_dir: &Path) -> Option<Self> {
+        if let Ok(bytes) = fs::read(work_dir.join(RECORD)) {
+            return serde_json::from_slice(&bytes).ok();
+        }
+        let has = |entry: &&str| work_dir.join(entry).exists();
+        let has_moved = OF_APACHE.iter().any(has);
+        let is_first = !OWN.iter().any(has) && (has_moved || !choice::has_state(work_dir));
+        is_first.then_some(Self {
+            has_moved,
+            first: None,
+        })
+    }
+
+    /// Records a new identity.
+    pub(super) fn record(mut self, ip: IpAddr, name: &str, work_dir: &Path) -> io::Result<()> {
+        if self.first.is_some() {
+            return Ok(());
+        }
+        self.first = Some((ip, name.to_owned()));
+        choice::write(work_dir, RECORD, &serde_json::to_string(&self)?)
+    }
+
+    /// Returns the name to which an address resolves, as Apache Mesos does.
+    pub(super) fn host_name(&self, ip: IpAddr) -> String {
+        if ip.is_loopback() && !self.has_moved {
+            return earlier_host_name(ip);
+        }
+        let first = self.first.clone().filter(|(first, _)| *first == ip);
+        (dns_lookup::lookup_addr(&ip).ok())
+            .or(first.map(|(_, name)| name))
+            .unwrap_or_else(|| earlier_host_name(ip))
+    }
+}
+
+/// Returns the address that Apache Mesos advertises: the first one of the system's host name.
+pub(super) fn apaches_address() -> Option<IpAddr> {
+    let mut addresses = addresses_of(&system_name());
+    addresses.find(IpAddr::is_ipv4)
+}
+
+/// Returns the name that release 1.14 gives: `localhost` for loopback, else the system's host name if it resolves to
+/// `ip`, else the address.
+pub(super) fn earlier_host_name(ip: IpAddr) -> String {
+    if ip.is_loopback() {
+        return "localhost".to_owned();
+    }
+    let name = system_name();
+    if addresses_of(&name).any(|address| address == ip) {
+        name
+    } else {
+        ip.to_string()
+    }
+}
+
+fn system_name() -> String {
+    let name = fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+    name.trim().to_owned()
+}
+
+fn addresses_of(name: &str) -> impl Iterator<Item = IpAddr> + use<> {
+    let addresses = (name, 0).to_socket_addrs().into_iter().flatten();
+    addresses.map(|address: SocketAddr| address.ip())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn folder_with(entries: &[&str]) -> tempfile::TempDir {
+        let folder = tempfile::tempdir().unwrap();
+        for entry in entries {
+            fs::create_dir_all(folder.path().join(entry)).unwrap();
+        }
+        folder
+    }
+
+    #[test]
+    fn only_the_first_start_decides_whether_a_machine_has_moved() {
+        for (entries, expected) in [
+            (&[][..], Some(false)),
+            (&["meta/slaves"], Some(true)),
+            (&["replicated_log/CURRENT"], Some(true)),
+            (&["meta/agent.redb"], None),
+            (&["meta/slaves", "meta/agent.redb"], None),
+        ] {
+            let folder = folder_with(entries);
+            let has_moved = || Identity::of(folder.path()).map(|identity| identity.has_moved);
+            assert_eq!(has_moved(), expected, "{entries:?}");
+            if let Some(identity) = Identity::of(folder.path()) {
+                let ip = IpAddr::from([192, 0, 2, 1]);
+                identity.record(ip, "a", folder.path()).unwrap();
+            }
+            fs::create_dir_all(folder.path().join("registry_copy")).unwrap();
+            assert_eq!(has_moved(), expected, "{entries:?}");
+        }
+    }
+}
