@@ -1,4 +1,4 @@
-# `packaging/build` defines `version`, `revision`, `glibc` and `root`, the folder with the installed files.
+# `packaging/build` defines `version`, `revision`, `glibc`, `sources`, which is this folder, and `root`, the folder with the installed files.
 # The files are stripped and compressed already.
 %global __os_install_post %{nil}
 
@@ -18,6 +18,8 @@ their tasks. Frameworks, drivers and agents made for Apache Mesos connect unchan
 %install
 cp -a %{root}/. %{buildroot}
 
+%pre -f %{sources}/before-install
+
 %post
 /usr/libexec/mesos/after-install "$([ "$1" = 1 ] || echo upgrade)"
 
@@ -28,6 +30,10 @@ cp -a %{root}/. %{buildroot}
 %files
 %config(noreplace) /etc/mesos/zk
 %config(noreplace) /etc/default/mesos*
+# The package of Apache Mesos has these, and rpm would remove them with it.
+%ghost %config(noreplace) %attr(644,root,root) /etc/mesos-master/quorum
+%ghost %config(noreplace) %attr(644,root,root) /etc/mesos-master/work_dir
+%ghost %config(noreplace) %attr(644,root,root) /etc/mesos-slave/work_dir
 %dir /etc/mesos
 %dir /etc/mesos-master
 %dir /etc/mesos-agent

@@ -75,7 +75,7 @@ impl Ports {
             }
             opened => opened?,
         };
-        takeover::check(work_dir, &checkpoints.read()?)?;
+        takeover::check(work_dir)?;
         Ok(Self {
             disk: Arc::new(disk),
             checkpoints: Arc::new(checkpoints),

@@ -1,36 +1,28 @@
 //! The start on a work directory that an agent of Apache Mesos has used.
 //!
 //! Its reservations and volumes are read like this agent's own. Its tasks are not recovered, so none may
-//! still use a volume that this agent would give to another.
+//! still run: it would count as lost, and keep resources and volumes that this agent gives to others.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use agent_core::checkpoint::{Key, Record, Records};
 use thiserror::Error;
 
 use crate::disk::folders;
 
-/// An executor of Apache Mesos still runs in a work directory that has volumes.
+/// An executor of Apache Mesos still runs in the work directory.
 #[derive(Debug, Error)]
 #[error(
-    "the executor '{executor}' of Apache Mesos still runs as process {pid} and may use a volume; drain \
-     that agent before you replace it, or start it once with --recover=cleanup"
+    "the executor '{executor}' of Apache Mesos still runs as process {pid} and would be lost; drain that agent \
+     before you replace it, as docs/apache/migrating.md describes, or end the task with `kill {pid}`"
 )]
 pub struct TakeoverError {
     executor: String,
     pid: u32,
 }
 
-/// Fails if there are volumes among `records`, and an executor of Apache Mesos runs.
-pub(crate) fn check(work_dir: &Path, records: &Records) -> Result<(), TakeoverError> {
-    let Some(Record::Resources(kept)) = records.get(&Key::Resources) else {
-        return Ok(());
-    };
-    let mut disks = kept.resources.iter().filter_map(|it| it.disk.as_ref());
-    if !disks.any(|disk| disk.persistence.is_some()) {
-        return Ok(());
-    }
+/// Fails if an executor of Apache Mesos runs.
+pub(crate) fn check(work_dir: &Path) -> Result<(), TakeoverError> {
     for (_, framework) in folders(&work_dir.join("meta/slaves/latest/frameworks")) {
         for (executor, path) in folders(&framework.join("executors")) {
             if let Some(pid) = folders(&path.join("runs")).iter().find_map(running_process) {

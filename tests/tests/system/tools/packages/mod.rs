@@ -83,6 +83,41 @@ fn an_rpm_keeps_the_configuration() {
     );
 }
 
+#[test]
+fn an_rpm_waits_for_the_registry_of_apache_mesos_and_keeps_its_settings() {
+    require_tools();
+    run(
+        r#"rpm --root "$folder" --initdb
+        manage() { rpm --root "$folder" --nodeps "$@"; }
+        cat > "$folder/apache.spec" <<'END'
+Name: mesos
+Version: 1.11.0
+Release: 2.0.1
+Summary: stands in for Apache Mesos
+License: none
+%description
+%install
+install -D /dev/null %{buildroot}/usr/bin/mesos-init-wrapper
+install -D /dev/null %{buildroot}/etc/mesos-master/work_dir
+%files
+/usr/bin/mesos-init-wrapper
+%config(noreplace) /etc/mesos-master/work_dir
+END
+        rpmbuild -bb --quiet --define "_topdir $folder/apache" "$folder/apache.spec"
+        manage --install "$folder"/apache/RPMS/*/*.rpm
+        echo /srv/master > "$folder/etc/mesos-master/work_dir"
+        install -D /dev/null "$folder/srv/master/replicated_log/CURRENT"
+        (manage --upgrade target/packages/mesos-*.rpm 2>&1 || true) | grep "Copy its master's registry"
+        [ ! -e "$folder/usr/bin/mesos" ]
+        touch "$folder/srv/master/registry_copy"
+        manage --upgrade target/packages/mesos-*.rpm
+        grep /srv/master "$folder/etc/mesos-master/work_dir"
+        manage --erase mesos
+        grep /srv/master "$folder/etc/mesos-master/work_dir""#,
+        system().path(),
+    );
+}
+
 /// Starts a daemon in a system with the package and these files. Returns its flags.
 fn flags(daemon: &str, port: u16, files: &[(&str, &str)]) -> Value {
     let system = system();
