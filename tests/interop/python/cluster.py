@@ -107,6 +107,7 @@ def use_zookeeper(url, stand):
     nothing = keep(ctypes.create_string_buffer("\1", 256))
 
     def log(this, quorum, folder, _, initialize, prefix):
+        quorum = int(os.environ.get("MESOS_QUORUM", quorum))
         function(ZOOKEEPER_LOG, 9)(this, quorum, folder, servers, ctypes.addressof(timeout), path,
                                    nothing, initialize, prefix)
 

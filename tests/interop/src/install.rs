@@ -66,6 +66,12 @@ impl Mesos {
         set.chain(words).collect::<Vec<_>>().join(" ")
     }
 
+    /// Copies the installation into the files of a test machine, with `/root/apache.deb`, whose units start it.
+    pub fn package_for(&self, root: &Path) {
+        let mut script = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/make-package"));
+        run(script.args([&self.python, &self.home, root])).expect("can't make the package");
+    }
+
     /// Returns the folder with the helper programs for agents.
     pub(crate) fn helpers(&self) -> PathBuf {
         self.home.join("libexec")

@@ -1,4 +1,4 @@
-//! Moves a working cluster of Apache Mesos to ours, as `docs/apache/migrating.md` describes.
+//! Moves a working cluster of Apache Mesos to ours, without packages and under load.
 
 use std::net::SocketAddr;
 use std::process::Command;
@@ -87,7 +87,7 @@ fn a_working_cluster_moves_with_its_volume_and_settings() {
     let mut new_agents = Vec::new();
     for (host, old_agent) in HOSTS.into_iter().zip(old_agents) {
         let mut drain = Command::new(program("mesos"));
-        drain.args(["drain", host, "--gone", "--master", &url]);
+        drain.args(["drain", host, "--gone", "--yes", "--master", &url]);
         let mut drain = Process::start(&mut drain);
         assert!(drain.wait().success(), "{}", drain.printed());
         drop(old_agent);
