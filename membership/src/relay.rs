@@ -28,7 +28,7 @@ const REQUEST_HEADERS: [&str; 6] = [
     "traceparent",
 ];
 
-const RESPONSE_HEADERS: [&str; 17] = [
+const RESPONSE_HEADERS: [&str; 18] = [
     "Allow",
     "Cache-Control",
     "Content-Disposition",
@@ -37,6 +37,7 @@ const RESPONSE_HEADERS: [&str; 17] = [
     "Date",
     "Location",
     "Marathon-Deployment-Id",
+    "Mesos-Shell-Id",
     "Mesos-Stream-Id",
     "Message-Content-Type",
     "Retry-After",

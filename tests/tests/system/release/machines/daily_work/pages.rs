@@ -143,5 +143,10 @@ fn mesos_ui_opens_on_her_work_for_her_alone() {
     browser.click("a", "Files, graphs and shell");
     browser.click("button", "Open a shell");
     browser.wait_until("document.querySelector('#shell pre').textContent.includes('$')");
+    browser.eval(
+        "document.querySelector('#shell input').value = 'echo answer-$((6 * 7))';
+         document.querySelector('#shell form').requestSubmit()",
+    );
+    browser.wait_for_text("answer-42");
     browser.check_looks("ui-task");
 }
