@@ -41,6 +41,7 @@ pub(super) fn translate(
     let ours = |noun: &str| NOUNS.iter().find(|it| it.0 == noun).map(|it| it.1);
     let has_file = PROGRAM_VARIABLES.iter().any(|it| env::var_os(it).is_some());
     match texts[..] {
+        [noun @ ("service" | "job" | "volume" | "node" | "nodes"), ..] if is_program(noun) => {}
         ["deploy", ref flags @ ..] if flags.contains(&"-dry-run") => {
             return Err("Write --dry-run, with two hyphens.");
         }
@@ -116,6 +117,12 @@ pub(super) fn translate(
     }
     words.extend(own);
     Ok(words)
+}
+
+/// Returns whether a site has its own program for a command, which ran before these guesses existed.
+fn is_program(command: &str) -> bool {
+    let folders = env::var_os("PATH").unwrap_or_default();
+    env::split_paths(&folders).any(|folder| folder.join(format!("mesos-{command}")).is_file())
 }
 
 /// Returns whether the first word that is no flag looks like one, and would be run as the command.

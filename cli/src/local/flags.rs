@@ -1,5 +1,7 @@
 //! Flags of `mesos-local`. All others are passed to the master or the agents.
 
+use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
 use daemon::flags::{Flag, FlagError, Flags, Program};
@@ -45,6 +47,17 @@ const FLAGS: &[Flag] = &[
     )
     .default("2181"),
 ];
+
+/// Returns `--work_dir`. If the default belongs to another user, as after a first try without root, takes a folder beside it.
+fn work_dir(flags: &Flags) -> Result<PathBuf, FlagError> {
+    let named: PathBuf = flags.get("work_dir")?;
+    let own = rustix::process::geteuid().as_raw();
+    let nearest = (named.ancestors().take(2)).find_map(|folder| fs::metadata(folder).ok());
+    if nearest.is_some_and(|folder| folder.uid() != own) && !flags.is_given("work_dir") {
+        return Ok(format!("/tmp/mesos-{own}/work").into());
+    }
+    Ok(named)
+}
 
 /// Description of `mesos-local` and its flags.
 pub(crate) const PROGRAM: Program = Program {
@@ -136,7 +149,7 @@ impl Local {
             has_scheduler: flags.get("scheduler")?,
             scheduler_port: flags.get("scheduler_port")?,
             verbose: flags.get("verbose")?,
-            work_dir: flags.get("work_dir")?,
+            work_dir: work_dir(flags)?,
             zookeeper_port: flags.get("zookeeper_port")?,
         })
     }
