@@ -202,7 +202,8 @@ impl Commands {
 
     /// Returns the agents on which room would be of no use.
     pub fn unusable_agents(&self) -> BTreeSet<AgentId> {
-        self.maintenance.agents.clone()
+        let avoided = self.agents.avoided().map(|id| AgentId::from(id.as_str()));
+        avoided.chain(self.maintenance.agents.clone()).collect()
     }
 
     /// Returns whether room should be claimed for the waiting commands.

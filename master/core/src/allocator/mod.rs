@@ -49,8 +49,8 @@ pub use facts::{AgentCapabilities, AgentFacts, FactsError, FrameworkCapabilities
 pub use figures::{Amounts, Figures, QuotaFigures};
 pub use holdings::NotHeld;
 pub use messages::*;
+pub(crate) use quota::{Accounts, consumption, smaller};
 pub use quota::{Limits, Quota};
-pub(crate) use quota::{consumption, smaller};
 pub use sorter::SorterKind;
 
 use agents::Agent;
@@ -59,7 +59,6 @@ use filters::Expiry;
 use frameworks::Framework;
 use held_back::HeldBack;
 use marks::Marks;
-use quota::Accounts;
 use roles::Roles;
 use slots::Named;
 

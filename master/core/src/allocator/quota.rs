@@ -84,7 +84,7 @@ impl Account {
 
 /// The accounts of all roles that have a quota or consume something, and of their ancestors.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Accounts {
+pub(crate) struct Accounts {
     by_role: BTreeMap<String, Account>,
     /// Number of roles with a quota.
     quotas: usize,
@@ -93,6 +93,23 @@ pub(super) struct Accounts {
 }
 
 impl Accounts {
+    /// Opens the accounts of the roles that have quotas, given what each consumes with its descendants.
+    pub(crate) fn of<'a>(
+        quotas: impl IntoIterator<Item = (&'a Role, &'a Quota)>,
+        consumed: &BTreeMap<Role, Quantities>,
+    ) -> Self {
+        let mut accounts = Self::default();
+        for (role, quota) in quotas {
+            accounts.set_quota(role, quota);
+            accounts.update(role, |name, account| {
+                if name == role.as_str() {
+                    account.consumed = consumed.get(role).cloned().unwrap_or_default();
+                }
+            });
+        }
+        accounts
+    }
+
     /// Returns whether any role has a quota.
     pub(super) fn has_quota(&self) -> bool {
         self.quotas > 0
@@ -104,7 +121,7 @@ impl Accounts {
     }
 
     /// Returns the amounts that all guarantees lack.
-    pub(super) fn unmet(&self) -> &Quantities {
+    pub(crate) fn unmet(&self) -> &Quantities {
         &self.unmet
     }
 
@@ -129,6 +146,16 @@ impl Accounts {
     /// Adds resources that a role now holds to its consumption and that of its ancestors.
     pub(super) fn charge(&mut self, role: &Role, resources: &Resources) {
         self.book(role, resources, |consumed, amounts| *consumed += amounts);
+    }
+
+    /// Charges a role with unreserved amounts.
+    pub(crate) fn charge_amounts(&mut self, role: &Role, amounts: &Quantities) {
+        self.update(role, |_, account| account.consumed += amounts);
+    }
+
+    /// Undoes [`Accounts::charge_amounts`].
+    pub(crate) fn refund_amounts(&mut self, role: &Role, amounts: &Quantities) {
+        self.update(role, |_, account| account.consumed -= amounts);
     }
 
     /// Undoes [`Accounts::charge`].
@@ -199,12 +226,35 @@ impl Accounts {
             }
             guaranteed += &account.unclaimed();
         }
-        let surplus = free.clone() - &self.unmet;
-        let maximum = smaller(maximum, &(surplus + &guaranteed));
+        let maximum = smaller(maximum, &self.beside_headroom(free, &guaranteed));
         Allowance {
             guaranteed: smaller(guaranteed, &maximum),
             maximum,
         }
+    }
+
+    /// Returns how much of `free` the guarantees of others leave to a role that is `guaranteed` these amounts.
+    pub(crate) fn beside_headroom(&self, free: &Quantities, guaranteed: &Quantities) -> Quantities {
+        free.clone() - &self.unmet + guaranteed
+    }
+
+    /// Returns the unmet guarantees that a role may use: its own, and those of its ancestors.
+    pub(crate) fn guaranteed(&self, role: &Role) -> Quantities {
+        let accounts = self.accounts(role);
+        accounts.fold(Quantities::new(), |sum, (_, account)| {
+            sum + &account.unclaimed()
+        })
+    }
+
+    /// Returns whether a role and its ancestors keep their guarantees if `amounts` go to the role `gainer`.
+    pub(crate) fn can_spare(&self, role: &Role, amounts: &Quantities, gainer: &Role) -> bool {
+        let mut losers =
+            (self.accounts(role)).filter(|(name, _)| lineage(gainer).all(|own| own != *name));
+        losers.all(|(_, account)| {
+            let surplus = account.consumed.clone() - &account.quota.guarantees;
+            (account.quota.guarantees.iter())
+                .all(|(name, _)| surplus.get(name) >= amounts.get(name))
+        })
     }
 
     /// Returns how much of `wanted` fits below a role's limits, if the amounts that `kept` returns for the role and each
@@ -283,8 +333,7 @@ impl Accounts {
         lineage(role).filter_map(|name| Some((name, self.by_role.get(name)?)))
     }
 
-    #[cfg(test)]
-    pub(super) fn consumed(&self, role: &str) -> Quantities {
+    pub(crate) fn consumed(&self, role: &str) -> Quantities {
         let account = self.by_role.get(role);
         account.map(|it| it.consumed.clone()).unwrap_or_default()
     }

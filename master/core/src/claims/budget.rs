@@ -1,5 +1,5 @@
-//! The bounds that quota sets to the claims of one message. The allocator enforces quota in any case. These bounds
-//! prevent holds and kills for room that it would not offer.
+//! The quota that the claims of one message may use, by the allocator's [`Accounts`]. The allocator enforces quota in any
+//! case. This prevents holds and kills for room that it would not offer.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use model::{Quantities, Resources, Role};
 use runtime_core::Time;
 
 use super::room::dying;
-use crate::allocator::Limits;
+use crate::allocator::{Accounts, Limits, smaller};
 use crate::master::Master;
 use crate::quotas::Quotas;
 use crate::task::Task;
@@ -16,11 +16,11 @@ use crate::task::Task;
 #[derive(Clone)]
 pub(super) struct Budget<'a> {
     quotas: &'a Quotas,
-    /// The consumption of each role that has a quota, with the holds so far.
-    consumed: BTreeMap<Role, Quantities>,
-    /// The part of that which belongs to tasks that are being killed.
-    ending: BTreeMap<Role, Quantities>,
-    /// The part that belongs to holds which wait for running tasks. Each role with any hold has an entry.
+    /// What the tasks and the holds so far consume.
+    accounts: Accounts,
+    /// The same without the tasks that are being killed.
+    after_kills: Accounts,
+    /// The holds which wait for running tasks. Each role with a quota and any hold has an entry.
     awaited: BTreeMap<Role, Quantities>,
     /// The unreserved resources of the cluster that no task uses. Only known if there are guarantees.
     unused: Quantities,
@@ -31,21 +31,19 @@ pub(super) struct Budget<'a> {
 
 impl<'a> Budget<'a> {
     pub(super) fn new(master: &'a Master, now: Time) -> Self {
-        let (quotas, mut consumed) = (&master.quotas, BTreeMap::new());
-        if !quotas.is_empty() {
-            consumed = master.snapshot().consumed_scalars();
-            consumed.retain(|role, _| quotas.contains_key(role));
-        }
+        let quotas = &master.quotas;
+        let consumed = (!quotas.is_empty()).then(|| master.snapshot().consumed_scalars());
+        let accounts = Accounts::of(quotas, &consumed.unwrap_or_default());
         let mut budget = Self {
             quotas,
-            consumed,
-            ending: BTreeMap::new(),
+            after_kills: accounts.clone(),
+            accounts,
             awaited: BTreeMap::new(),
             unused: Quantities::new(),
             total: Quantities::new(),
             is_paused: !quotas.is_empty() && awaits_agents(master, now),
         };
-        if quotas.values().any(|it| !it.guarantees.is_empty()) {
+        if quotas.values().any(|quota| !quota.guarantees.is_empty()) {
             let agents = master.agents.view().registered().values();
             let plain = |all: &Resources| all.unreserved().non_revocable().scalar_quantities();
             for agent in agents.filter(|agent| agent.is_active()) {
@@ -66,26 +64,25 @@ impl<'a> Budget<'a> {
                 "to enforce quota, the new master waits for more agents to return".to_owned(),
             );
         }
-        let (unmet, mut allowed) = (self.unmet_beside(&claim.role), claim.needs.clone());
-        for (name, amount) in claim.needs.iter() {
-            let guarantee = self
-                .quotas
-                .get(&claim.role)
-                .map(|it| it.guarantees.get(name));
-            if Some(self.consumed(&claim.role).get(name) + amount) <= guarantee {
+        let guaranteed = self.accounts.guaranteed(&claim.role);
+        let of_others = self.accounts.unmet().clone() - &guaranteed;
+        let mut allowed = claim.needs.clone();
+        let free = self.accounts.beside_headroom(&self.unused, &guaranteed);
+        let free = smaller(free, &self.unused);
+        let beyond_guarantee = claim.needs.clone() - &guaranteed;
+        for (name, unmet) in of_others.iter() {
+            let amount = claim.needs.get(name);
+            let most = self.total.get(name).saturating_sub(unmet);
+            if beyond_guarantee.get(name).is_zero() {
                 continue;
-            }
-            let (unmet, unused) = (unmet.get(name), self.unused.get(name));
-            if !unmet.is_zero() && unmet + amount > self.total.get(name) {
-                let rest = self.total.get(name).saturating_sub(unmet);
+            } else if amount > most {
                 return refuse(format!(
-                    "the guarantees of other roles leave at most {name}:{rest}"
+                    "the guarantees of other roles leave at most {name}:{most}"
                 ));
-            } else if unmet > unused {
+            } else if unmet > self.unused.get(name) {
                 return refuse(format!("the guarantees of other roles get the next {name}"));
-            } else if !unmet.is_zero() {
-                allowed.sub_amount(name, amount.saturating_sub(unused.saturating_sub(unmet)));
             }
+            allowed.sub_amount(name, amount.saturating_sub(free.get(name)));
         }
         Ok(allowed)
     }
@@ -93,12 +90,13 @@ impl<'a> Budget<'a> {
     /// Counts a task of a claim, of which the amounts in `unused` may come from unused resources.
     pub(super) fn charge(&mut self, claim: &Claim, unused: &Quantities, is_waiting: bool) {
         self.unused -= unused;
-        for role in lineage(&claim.role).filter(|it| self.quotas.contains_key(it)) {
+        self.accounts.charge_amounts(&claim.role, &claim.needs);
+        self.after_kills.charge_amounts(&claim.role, &claim.needs);
+        for (role, _) in self.limits(&claim.role) {
             let awaited = self.awaited.entry(role.clone()).or_default();
             if is_waiting {
                 *awaited += &claim.needs;
             }
-            *self.consumed.entry(role).or_default() += &claim.needs;
         }
     }
 
@@ -107,18 +105,16 @@ impl<'a> Budget<'a> {
         &self,
         role: &Role,
     ) -> impl Iterator<Item = (&'a Role, &'a Limits)> + use<'a> {
-        let (quotas, roles) = (self.quotas, lineage(role).collect::<Vec<_>>());
-        let found = roles
-            .into_iter()
-            .filter_map(move |it| quotas.get_key_value(&it));
-        found
-            .map(|(role, quota)| (role, &quota.limits))
-            .filter(|it| !it.1.is_empty())
+        let lineage = [role.clone()].into_iter().chain(role.ancestors());
+        let quotas = lineage.filter_map(|role| self.quotas.get_key_value(&role));
+        let limits = quotas.map(|(role, quota)| (role, &quota.limits));
+        let set: Vec<_> = limits.filter(|(_, limits)| !limits.is_empty()).collect();
+        set.into_iter()
     }
 
     /// Returns the amounts by which a further task of a claim, together with `more`, would exceed a role's limits.
     pub(super) fn excess(&self, role: &Role, claim: &Claim, more: &Quantities) -> Quantities {
-        let total = self.consumed(role) + more + &claim.needs;
+        let total = self.accounts.consumed(role.as_str()) + more + &claim.needs;
         let excess = claim.needs.iter().filter_map(|(name, _)| {
             let limit = self.quotas.get(role)?.limits.get(name)?;
             Some((name, total.get(name).saturating_sub(*limit)))
@@ -129,9 +125,10 @@ impl<'a> Budget<'a> {
     /// Iterates over the roles that have holds, with the part of their limits that neither tasks nor holds take.
     pub(super) fn spare_beside_holds(&self) -> impl Iterator<Item = (&Role, Limits)> {
         self.awaited.keys().filter_map(|role| {
-            let (limits, consumed) = (self.quotas.get(role)?.limits.iter(), self.consumed(role));
-            let spare =
-                limits.map(|(name, it)| (name.clone(), it.saturating_sub(consumed.get(name))));
+            let consumed = self.accounts.consumed(role.as_str());
+            let limits = self.quotas.get(role)?.limits.iter();
+            let spare = limits
+                .map(|(name, limit)| (name.clone(), limit.saturating_sub(consumed.get(name))));
             Some((role, spare.collect()))
         })
     }
@@ -140,59 +137,17 @@ impl<'a> Budget<'a> {
         self.awaited.get(role).cloned().unwrap_or_default()
     }
 
-    /// Returns whether a task's role and its ancestors keep their guarantees without the task. The roles that also
-    /// contain `claimant` lose nothing.
+    /// Returns whether a task's role and its ancestors keep their guarantees if its room goes to `claimant`.
     pub(super) fn can_spare(&self, task: &Task, claimant: &Role) -> bool {
         let amounts = task.resources().scalar_quantities();
-        let roles = task.role().into_iter().flat_map(lineage);
-        roles.filter(|it| !claimant.is_within(it)).all(|role| {
-            let rest = self.consumed(&role)
-                - &amounts
-                - &self.ending.get(&role).cloned().unwrap_or_default();
-            let mut guarantees = self
-                .quotas
-                .get(&role)
-                .into_iter()
-                .flat_map(|it| it.guarantees.iter());
-            guarantees.all(|(name, least)| amounts.get(name).is_zero() || rest.get(name) >= least)
-        })
+        (task.role()).is_none_or(|role| self.after_kills.can_spare(role, &amounts, claimant))
     }
 
     pub(super) fn count_as_ending(&mut self, task: &Task) {
-        for role in task
-            .role()
-            .into_iter()
-            .flat_map(lineage)
-            .filter(|it| self.quotas.contains_key(it))
-        {
-            *self.ending.entry(role).or_default() += &task.resources().scalar_quantities();
+        if let Some(role) = task.role() {
+            (self.after_kills).refund_amounts(role, &task.resources().scalar_quantities());
         }
     }
-
-    fn consumed(&self, role: &Role) -> Quantities {
-        self.consumed.get(role).cloned().unwrap_or_default()
-    }
-
-    /// Returns what the guarantees of other roles lack. A role's guarantee includes those below it.
-    fn unmet_beside(&self, own: &Role) -> Quantities {
-        let counts = |role: &Role| {
-            !own.is_within(role)
-                && self
-                    .quotas
-                    .get(role)
-                    .is_some_and(|it| !it.guarantees.is_empty())
-        };
-        let highest = self
-            .quotas
-            .iter()
-            .filter(|(role, _)| counts(role) && !role.ancestors().any(|it| counts(&it)));
-        let unmet = highest.map(|(role, quota)| quota.guarantees.clone() - &self.consumed(role));
-        unmet.fold(Quantities::new(), |sum, it| sum + &it)
-    }
-}
-
-fn lineage(role: &Role) -> impl Iterator<Item = Role> {
-    [role.clone()].into_iter().chain(role.ancestors())
 }
 
 /// Returns whether too few agents have returned since the election for the allocator to enforce quota.

@@ -153,12 +153,9 @@ impl<'a> Planner<'a> {
             let victims = self.decisions.victims.len();
             let status = self.place(&request, &candidates, count);
             request.history.has_preempted |= self.decisions.victims.len() > victims;
-            self.decisions
-                .statuses
-                .insert(request.name.to_owned(), status);
-            self.decisions
-                .histories
-                .insert(request.name.to_owned(), request.history);
+            let name = request.name.to_owned();
+            self.decisions.statuses.insert(name.clone(), status);
+            self.decisions.histories.insert(name, request.history);
         }
         self.rescind_for_quota();
         self.decisions
@@ -168,11 +165,8 @@ impl<'a> Planner<'a> {
     fn requests(&self, claims: &'a BTreeMap<String, Claim>) -> Vec<Request<'a>> {
         let (id, mut requests) = (self.framework.id(), BTreeMap::new());
         for (name, claim) in claims {
-            let known = self
-                .master
-                .claimants
-                .get(id)
-                .and_then(|it| it.histories.get(name));
+            let claimant = self.master.claimants.get(id);
+            let known = claimant.and_then(|claimant| claimant.histories.get(name));
             let mut history = known.cloned().unwrap_or(ClaimHistory {
                 since: self.now,
                 ..ClaimHistory::default()
@@ -180,24 +174,18 @@ impl<'a> Planner<'a> {
             if history.unused_until <= self.now {
                 history.unused.clear();
             }
-            requests.insert(
+            let request = Request {
                 name,
-                Request {
-                    name,
-                    claim,
-                    history,
-                    held: BTreeMap::new(),
-                    patience: self.patience(claim),
-                },
-            );
+                claim,
+                history,
+                held: BTreeMap::new(),
+                patience: self.patience(claim),
+            };
+            requests.insert(name, request);
         }
-        for (agent, hold) in self
-            .master
-            .holds
-            .iter()
-            .filter(|it| it.1.earmark.framework_id == *id)
-        {
+        for (agent, hold) in self.master.holds.iter() {
             if let Purpose::Claim { name, ready, .. } = &hold.purpose
+                && hold.earmark.framework_id == *id
                 && let Some(request) = requests.get_mut(name)
             {
                 request.held.entry(agent).or_insert(hold);

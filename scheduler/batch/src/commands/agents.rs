@@ -77,6 +77,11 @@ impl Agents {
         }
     }
 
+    /// Iterates over the agents that get no command now.
+    pub(super) fn avoided(&self) -> impl Iterator<Item = &String> {
+        (self.failing.keys()).filter(|agent| self.trust(agent) == Trust::Avoided)
+    }
+
     /// Returns whether one of the tasks is on a sound agent, which will have room when that ends.
     pub(super) fn has_sound_one(&self, tasks: &Tasks) -> bool {
         let mut agents = tasks.iter().map(|(_, task)| &task.agent);

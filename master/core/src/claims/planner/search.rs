@@ -72,14 +72,10 @@ impl Prospect {
 impl<'a> Planner<'a> {
     /// Returns the suitable ones of the next `count` agents, and of those on which a claim has room or a kept place.
     pub(super) fn candidates(&self, request: &mut Request<'a>, count: usize) -> Vec<&'a Agent> {
-        let (all, cursor) = (
-            self.master.agents.view().registered(),
-            request.history.cursor.clone(),
-        );
-        let (after, before) = (
-            (Bound::Excluded(cursor.clone()), Bound::Unbounded),
-            ..=cursor,
-        );
+        let all = self.master.agents.view().registered();
+        let cursor = request.history.cursor.clone();
+        let after = (Bound::Excluded(cursor.clone()), Bound::Unbounded);
+        let before = ..=cursor;
         let mut ids: Vec<_> = match &request.claim.agents {
             AgentSet::Only(ids) => ids
                 .range(after)
@@ -94,16 +90,10 @@ impl<'a> Planner<'a> {
                 .collect(),
         };
         request.history.cursor = ids.last().copied().cloned().unwrap_or_default();
-        let places = self
-            .places
-            .iter()
-            .filter(|it| it.1.earmark.amounts.contains(&request.claim.needs));
-        ids.extend(
-            places
-                .map(|it| it.0)
-                .take(count)
-                .chain(request.held.keys().copied()),
-        );
+        let fits = |hold: &Hold| hold.earmark.amounts.contains(&request.claim.needs);
+        let places = self.places.iter().filter(|(_, hold)| fits(hold));
+        ids.extend(places.map(|(agent, _)| *agent).take(count));
+        ids.extend(request.held.keys());
         ids.sort_unstable();
         ids.dedup();
         ids.retain(|it| request.claim.agents.contains(it) && !request.history.unused.contains(*it));
@@ -203,8 +193,12 @@ impl<'a> Planner<'a> {
                 (Some(start), Some(Timing::StartsBy(former))) if load == 0 && start <= former
             );
             let collected = collects.then(|| smaller(claim.needs.clone(), &room.unused));
-            let rest = awaited.clone() - &self.donated(claim, room, &collected.unwrap_or_default());
-            let needs_hold = claim.urgent || collects || shortage.is_some();
+            let collected = collected.unwrap_or_default();
+            let rest = awaited.clone() - &self.donated(claim, room, &collected);
+            let has_part = awaited
+                .iter()
+                .any(|(name, _)| !collected.get(name).is_zero());
+            let needs_hold = claim.urgent || has_part || shortage.is_some();
             if rest.is_empty() && !needs_hold && room.any_end_frees(&claim.needs, &awaited) {
                 Prospect::InTurn
             } else if rest.is_empty() || is_on_time {

@@ -198,8 +198,11 @@ impl<'a> Planner<'a> {
             gained.is_empty() || self.share(&own, &gain, room) <= self.share(&own, &used, room);
         let kept = self.shares().account(&rival).used - &gained - lost;
         let rounded_up = smaller(victim.amounts.clone(), &claim.needs) + &kept;
+        // As in the allocator's order, the heavier of two teams with equal shares comes first.
+        let rank = |team, amounts| (self.share(team, amounts, room), -self.weight(team));
+        let own_amounts = used + &gained;
         is_modest
-            && self.share(&rival, &kept, room) > self.share(&own, &(used + &gained), room)
+            && rank(&rival, &kept) > rank(&own, &own_amounts)
             && self.share(&rival, &rounded_up, room) > self.even_share(&rival, room)
     }
 

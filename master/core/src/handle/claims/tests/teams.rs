@@ -99,19 +99,20 @@ fn further_frameworks_of_a_team_collect_nothing_more() {
 }
 
 #[test]
-fn weights_of_teams_count() {
-    let mut shared = Shared::new(&[]);
-    shared.world.master.weights.insert(role("lab"), 3.0);
-    shared.world.master.config.team_shares = true;
-    shared.world.master.config.fair_share_timeout = Duration::ZERO;
-    shared.run_batch("shop", 4);
-    shared.services = shared.framework_in("lab");
-    let mut kills = 0;
-    while let [victim] = &shared.kills_for("lab", 3)[..] {
-        shared.take_over(victim);
-        kills += 1;
+fn weights_of_teams_count_and_the_heavier_team_wins_a_tie() {
+    for weight in [2.0, 3.0] {
+        let mut shared = Shared::with_shares();
+        shared.world.master.weights.insert(role("lab"), weight);
+        shared.world.master.config.fair_share_timeout = Duration::ZERO;
+        shared.run_batch("shop", 4);
+        shared.services = shared.framework_in("lab");
+        let mut kills = 0;
+        while let [victim] = &shared.kills_for("lab", 3)[..] {
+            shared.take_over(victim);
+            kills += 1;
+        }
+        assert_eq!(kills, 3, "{weight}");
     }
-    assert_eq!(kills, 3);
 }
 
 #[test]
@@ -316,4 +317,13 @@ fn a_starved_team_takes_free_room_before_it_kills() {
     shared.world.agent(2, "cpus:1;mem:1024");
     assert!(shared.kills_for("lab", 10).is_empty());
     assert_eq!(shared.held_cpus(), 1.0);
+}
+
+#[test]
+fn a_hold_that_has_collected_nothing_is_given_up() {
+    let mut shared = Shared::new(&[]);
+    shared.run_batch("shop", 4);
+    assert_eq!(shared.wait_in("lab", 2), [true]);
+    shared.claim(&work("lab", 1), 1);
+    assert_eq!(shared.held_cpus(), 0.0);
 }
