@@ -1,41 +1,21 @@
-//! The hooks by which the layers above attach to the core. The core calls these traits, and knows nothing else of them.
+//! The hooks by which the layers above attach to the core. The core calls these traits, and carries the layers' state
+//! ([`NodeAttachments`], [`ActorAttachments`]) without looking into it.
 //!
 //! | hook | lets | implemented in |
 //! | --- | --- | --- |
-//! | [`Attach`] | a node and its actors carry the state of those layers | `start/attachments.rs` |
 //! | [`Platform`](crate::machine::platform::Platform) | connections be encrypted | `tls/network.rs` |
 //! | [`CheckSenders`] | certificates decide about messages | `tls/senders.rs` |
-//! | [`ServeRequests`] | HTTP clients call an actor's request handlers | `http/actor.rs` |
 //! | [`Recorder`] | traces follow events | `observe/trace.rs` |
 
 pub(crate) mod mark;
 pub(crate) mod recorder;
 
-use runtime_core::Pid;
 use runtime_core::libprocess::Incoming;
 
 pub(crate) use self::mark::{Mark, Marker, Sampler};
 pub use self::recorder::{Handling, Notes, Recorder};
-use super::actor::Actor;
-use super::context::Context;
-use super::node::Node;
-use super::reply::Respond;
-use super::request::Request;
 use crate::machine::platform::PeerCertificate;
-
-/// The state that the core carries for the layers above, without looking into it. [`Node`] implements it.
-pub(crate) trait Attach {
-    /// The state of a node.
-    type ToNode;
-    /// The state of an actor, which begins with its declaration.
-    type ToActor: Default;
-
-    /// Drops whatever refers back to a node that has closed.
-    fn detach(&self);
-}
-
-pub(crate) type NodeAttachments = <Node as Attach>::ToNode;
-pub(crate) type ActorAttachments = <Node as Attach>::ToActor;
+pub(crate) use crate::start::attachments::{ActorAttachments, NodeAttachments};
 
 /// Decides which messages a connection may bring.
 pub(crate) trait CheckSenders: Send + Sync {
@@ -51,18 +31,4 @@ pub(crate) trait CheckSenders: Send + Sync {
         certificate: Option<&PeerCertificate>,
         message: &Incoming,
     ) -> Result<(), String>;
-}
-
-/// Offers an actor's request handlers to clients that are no actors. Its declaration implements it.
-pub(crate) trait ServeRequests<A: Actor> {
-    /// Offers the handler of one request.
-    fn serve_request<R: Request>(
-        &mut self,
-        help: &'static str,
-        handler: impl Fn(&mut A, &Pid, R, Respond<R::Response>, &mut Context<'_, A>)
-        + Clone
-        + Send
-        + Sync
-        + 'static,
-    );
 }

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 
 use crate::actors::actor::{Actor, Declaration};
 use crate::actors::context::Context;
-use crate::actors::hooks::{ServeRequests as _, mark};
+use crate::actors::hooks::mark;
 use crate::actors::request::{NoResponse, Request};
 
 /// Sends a response to its asker: an actor, or an HTTP client.

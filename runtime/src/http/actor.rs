@@ -5,7 +5,7 @@ use runtime_core::{Codec, Message, Pid};
 use super::{Help, Method, Published, Request, Responder, Response, StreamHead, StreamWriter};
 use crate::actors::actor::{Actor, Declaration};
 use crate::actors::context::{Call, Context};
-use crate::actors::hooks::{CheckSenders as _, ServeRequests};
+use crate::actors::hooks::CheckSenders as _;
 use crate::actors::reply::Respond;
 
 /// The name of the sender of a request that came as plain JSON.
@@ -43,10 +43,9 @@ impl<A: Actor> Declaration<A> {
                 Box::new(call)
             });
     }
-}
 
-impl<A: Actor> ServeRequests<A> for Declaration<A> {
-    fn serve_request<R: crate::actors::request::Request>(
+    /// Offers the handler of one request to clients that are no actors.
+    pub(crate) fn serve_request<R: crate::actors::request::Request>(
         &mut self,
         help: &'static str,
         handler: impl Fn(&mut A, &Pid, R, Respond<R::Response>, &mut Context<'_, A>)

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::NodeConfig;
-use crate::actors::hooks::{Attach, Recorder};
+use crate::actors::hooks::Recorder;
 use crate::actors::node::Node;
 #[cfg(feature = "http")]
 use crate::http::{Endpoints, HttpState};
@@ -13,7 +13,7 @@ use crate::observe::Tracer;
 use crate::tls::{Network, Tls, TlsError};
 
 /// The state of a node outside of its core.
-pub(crate) struct ToNode {
+pub(crate) struct NodeAttachments {
     pub(crate) network: Arc<Network>,
     #[cfg(feature = "http")]
     pub(crate) http: HttpState,
@@ -23,22 +23,20 @@ pub(crate) struct ToNode {
 
 /// The state of an actor outside of the core.
 #[derive(Default)]
-pub(crate) struct ToActor {
+pub(crate) struct ActorAttachments {
     #[cfg(feature = "http")]
     pub(crate) endpoints: Endpoints,
 }
 
-impl Attach for Node {
-    type ToNode = ToNode;
-    type ToActor = ToActor;
-
-    fn detach(&self) {
+impl Node {
+    /// Drops whatever refers back to a node that has closed.
+    pub(crate) fn detach(&self) {
         #[cfg(feature = "http")]
         self.remove_endpoints();
     }
 }
 
-impl ToNode {
+impl NodeAttachments {
     pub(super) fn new(
         config: NodeConfig,
         tls: Result<Option<Arc<Tls>>, TlsError>,
@@ -69,13 +67,12 @@ mod without_http {
 
     use crate::actors::actor::{Actor, Declaration};
     use crate::actors::context::Context;
-    use crate::actors::hooks::ServeRequests;
     use crate::actors::reply::Respond;
     use crate::actors::request::Request;
 
-    /// Only actors can ask.
-    impl<A: Actor> ServeRequests<A> for Declaration<A> {
-        fn serve_request<R: Request>(
+    impl<A: Actor> Declaration<A> {
+        /// Does nothing: without HTTP, only actors can ask.
+        pub(crate) fn serve_request<R: Request>(
             &mut self,
             _: &'static str,
             _: impl Fn(&mut A, &Pid, R, Respond<R::Response>, &mut Context<'_, A>),
