@@ -52,7 +52,11 @@ impl SharedSandbox {
             self.uploads().provide(&folder)?;
             env::set_current_dir(&folder)?;
             let open = |name| File::options().append(true).create(true).open(name);
-            Output::new(open("stdout")?.into(), open("stderr")?.into())
+            Output::new(
+                open("stdout")?.into(),
+                open("stderr")?.into(),
+                File::open(".").ok(),
+            )
         };
         enter().map_err(|error| {
             self.leave_folder();

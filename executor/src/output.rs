@@ -1,9 +1,9 @@
 //! Copies the output of a task to its log files. [`task_process::output`] explains why it doesn't write to them itself.
 
-use std::io;
+use std::fs::File;
 use std::os::fd::{AsFd as _, OwnedFd};
-use std::panic;
 use std::sync::Arc;
+use std::{env, io, panic};
 
 use rustix::process::{Signal, getpid};
 use rustix::stdio::{dup2_stderr, dup2_stdout, stderr, stdout};
@@ -35,8 +35,9 @@ struct Relay {
 }
 
 impl Output {
-    /// Creates pipes to these files, which are open for appending.
-    pub(crate) fn new(stdout: OwnedFd, stderr: OwnedFd) -> io::Result<Self> {
+    /// Creates pipes to these files of a sandbox, which are open for appending.
+    pub(crate) fn new(stdout: OwnedFd, stderr: OwnedFd, sandbox: Option<File>) -> io::Result<Self> {
+        let [stdout, stderr] = Log::pair(stdout, stderr, sandbox.map(OwnedFd::from));
         Ok(Self {
             stdout: Stream::new(stdout)?,
             stderr: Stream::new(stderr)?,
@@ -49,9 +50,12 @@ impl Output {
     pub(crate) fn of_executor() -> io::Result<Self> {
         // With a handler, a log that has reached RLIMIT_FSIZE is like a full disk, and doesn't kill the executor.
         drop(signal(SignalKind::from_raw(Signal::XFSZ.as_raw()))?);
+        // In an image, the working directory is another one. Without an image, the path may be closed to the user.
+        let sandbox = File::open(env::var_os("MESOS_SANDBOX").unwrap_or_default());
         let output = Self::new(
             stdout().try_clone_to_owned()?,
             stderr().try_clone_to_owned()?,
+            sandbox.or_else(|_| File::open(".")).ok(),
         )?;
         if getpid().is_init() {
             // Nobody would copy the message of a panic.
@@ -93,11 +97,11 @@ impl Output {
 }
 
 impl Stream {
-    fn new(log: OwnedFd) -> io::Result<Self> {
+    fn new(log: Log) -> io::Result<Self> {
         let (reader, writer) = log_pipe()?;
         let relay = Arc::new(Relay {
             pipe: Receiver::from_owned_fd_unchecked(reader)?,
-            log: Log::new(log),
+            log,
             failed: Notify::new(),
         });
         tokio::spawn(Arc::clone(&relay).run());

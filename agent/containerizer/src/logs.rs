@@ -3,7 +3,7 @@
 mod logrotate;
 
 use std::fs::File;
-use std::io::{self, Read as _, Seek as _, SeekFrom};
+use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::os::fd::OwnedFd;
 
 use rustix::fs::{
@@ -13,6 +13,7 @@ use rustix::fs::{
 use rustix::io::Errno;
 use rustix::process::{Gid, Uid};
 use serde::{Deserialize, Serialize};
+use task_process::times::{LogLock, Note, Stream, TIMES_FILE, now_micros};
 
 pub use logrotate::{Logrotate, ParameterError};
 
@@ -77,46 +78,71 @@ pub(crate) fn rotate(sandbox: &OwnedFd, rotation: Rotation) -> io::Result<()> {
 
 /// Rotates the logs in a folder that belong to `owner`, or to anybody: entry points often `chown` them.
 fn rotate_folder(folder: &OwnedFd, owner: Option<u32>, rotation: Rotation) -> io::Result<()> {
-    let logs = [("stdout", rotation.stdout), ("stderr", rotation.stderr)];
-    let results = logs.map(
-        |(name, limit)| match open_log(folder, name, owner, limit.max_bytes)? {
-            Some(log) => rotate_log(folder, &log, name, limit),
-            None => Ok(()),
-        },
-    );
+    let logs = [
+        (Stream::Stdout, rotation.stdout),
+        (Stream::Stderr, rotation.stderr),
+    ];
+    let results = logs.map(|(stream, limit)| {
+        let Some(log) = open_own(folder, stream.file(), owner)? else {
+            return Ok(());
+        };
+        if !is_larger(&log, limit.max_bytes)? {
+            return Ok(());
+        }
+        let _lock = LogLock::exclusive(&log);
+        let size = log.metadata()?.len();
+        let copied = copy_end(folder, &log, stream.file(), limit);
+        // The log is emptied even if its end can't be kept: it may be what has filled the disk. Writers that don't
+        // take the lock lose what they have written since the copy.
+        let size = size.max((&log).stream_position()?);
+        ftruncate(&log, 0)?;
+        copied.and(note_rotation(folder, owner, stream, size))
+    });
     results.into_iter().collect()
 }
 
-/// Opens a log if it is too large. The sandbox's user can replace it by a link to the file of another user,
+/// Opens a file for appending. The sandbox's user can replace it by a link to the file of another user,
 /// which must not be changed. A file that has no other name is one that this user could delete.
-fn open_log(
-    sandbox: &OwnedFd,
-    name: &str,
-    owner: Option<u32>,
-    max_bytes: u64,
-) -> io::Result<Option<File>> {
-    let flags = OFlags::RDWR | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
-    let log = match openat(sandbox, name, flags, Mode::empty()) {
-        Ok(log) => log,
+fn open_own(sandbox: &OwnedFd, name: &str, owner: Option<u32>) -> io::Result<Option<File>> {
+    let flags =
+        OFlags::RDWR | OFlags::APPEND | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
+    let file = match openat(sandbox, name, flags, Mode::empty()) {
+        Ok(file) => file,
         Err(Errno::NOENT | Errno::LOOP) => return Ok(None),
         Err(error) => return Err(error.into()),
     };
-    let stat = fstat(&log)?;
+    let stat = fstat(&file)?;
     let is_own = FileType::from_raw_mode(stat.st_mode) == FileType::RegularFile
         && stat.st_nlink == 1
         && owner.is_none_or(|owner| stat.st_uid == owner);
-    let size = u64::try_from(stat.st_size).unwrap_or(0);
-    // Holes don't count: they cost the task nothing, but their copy would fill the disk.
-    let allocated = u64::try_from(stat.st_blocks).unwrap_or(0) * BLOCK_BYTES;
-    Ok((is_own && size.min(allocated) > max_bytes).then(|| log.into()))
+    Ok(is_own.then(|| file.into()))
 }
 
-/// Empties a log, even if its end can't be kept: it may be the log that has filled the disk.
-fn rotate_log(sandbox: &OwnedFd, log: &File, name: &str, limit: LogLimit) -> io::Result<()> {
-    let copied = copy_end(sandbox, log, name, limit);
-    // Lines that were written since the copy are lost.
-    ftruncate(log, 0)?;
-    copied
+/// Holes don't count: they cost the task nothing, but their copy would fill the disk.
+fn is_larger(log: &File, max_bytes: u64) -> io::Result<bool> {
+    let stat = fstat(log)?;
+    let size = u64::try_from(stat.st_size).unwrap_or(0);
+    let allocated = u64::try_from(stat.st_blocks).unwrap_or(0) * BLOCK_BYTES;
+    Ok(size.min(allocated) > max_bytes)
+}
+
+/// Tells the readers of a sandbox's times that a log of this size was emptied.
+fn note_rotation(
+    sandbox: &OwnedFd,
+    owner: Option<u32>,
+    stream: Stream,
+    size: u64,
+) -> io::Result<()> {
+    let note = Note {
+        stream,
+        is_rotation: true,
+        offset: size,
+        micros: now_micros(),
+    };
+    match open_own(sandbox, TIMES_FILE, owner)? {
+        Some(mut times) => times.write_all(note.to_string().as_bytes()),
+        None => Ok(()),
+    }
 }
 
 /// Copies the end of a log to as many parts as it fills. The newest also takes the remainder.
@@ -160,7 +186,6 @@ fn copy_end(sandbox: &OwnedFd, mut log: &File, name: &str, limit: LogLimit) -> i
 #[cfg(test)]
 mod tests {
     use std::fs;
-    use std::io::Write as _;
 
     use super::*;
 

@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{SigSet, Signal as Blocked};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::fs::CWD;
 use rustix::io::Errno;
 use rustix::process::{
     Pid, Signal, WaitOptions, getpid, getppid, kill_process, kill_process_group,
@@ -24,6 +25,7 @@ use serde::{Deserialize, Serialize};
 use task_process::output::{Log, log_pipe};
 
 use crate::info::LaunchInfo;
+use crate::path_walk::open_folder_without_links;
 use crate::system::System;
 
 /// Time between checks whether the parent container still runs.
@@ -62,6 +64,8 @@ pub(crate) struct Supervisor {
     terminated: SignalFd,
     /// The pipes with the command's output, each with its log. This process keeps them open for writing, too.
     output: Vec<(OwnedFd, Log)>,
+    /// The folder for the times of the output, until the logs have it.
+    sandbox: Option<OwnedFd>,
 }
 
 impl Supervisor {
@@ -80,6 +84,7 @@ impl Supervisor {
             child_ended: listen(Blocked::SIGCHLD)?,
             terminated: listen(Blocked::SIGTERM)?,
             output: Vec::new(),
+            sandbox: open_folder_without_links(CWD, &info.directory).ok(),
         }))
     }
 
@@ -102,13 +107,18 @@ impl Supervisor {
 
     /// Puts pipes in the place of the logs, which are the standard output and error of this process.
     fn capture_output(&mut self) -> io::Result<()> {
-        let mut capture = |log: OwnedFd| {
+        let [out, errors] = Log::pair(
+            stdout().try_clone_to_owned()?,
+            stderr().try_clone_to_owned()?,
+            self.sandbox.take(),
+        );
+        let mut capture = |log: Log| {
             let (reader, writer) = log_pipe()?;
-            self.output.push((reader, Log::new(log)));
+            self.output.push((reader, log));
             io::Result::Ok(writer)
         };
-        dup2_stdout(capture(stdout().try_clone_to_owned()?)?)?;
-        Ok(dup2_stderr(capture(stderr().try_clone_to_owned()?)?)?)
+        dup2_stdout(capture(out)?)?;
+        Ok(dup2_stderr(capture(errors)?)?)
     }
 
     /// Waits for the end of the command, and exits.

@@ -1,5 +1,6 @@
 //! The `/files/*` endpoints: browsing, reading and downloading attached files and directories.
 
+mod output;
 pub mod sandboxes;
 pub mod v1_api;
 
@@ -12,6 +13,7 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::{Arc, PoisonError, RwLock};
 
 use daemon::Authorization;
+use extensions::output::TIMES_FILE;
 use messages::v1;
 use model::acls::{Action, Unauthorized};
 use runtime::http::{Body, Help, Published, Request, Response};
@@ -385,7 +387,7 @@ fn has_secret(metadata: &fs::Metadata) -> bool {
 /// Returns whether a path is that of a task's output, which may be rotated.
 fn is_output(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    matches!(name.split('.').next(), Some("stdout" | "stderr"))
+    name == TIMES_FILE || matches!(name.split('.').next(), Some("stdout" | "stderr"))
 }
 
 /// Removes trailing slashes.
@@ -413,7 +415,7 @@ impl Actor for Files {
 
     fn initialize(&mut self, context: &mut Context<'_, Self>) {
         type Serve = fn(&FileRoots, &Request) -> Response;
-        let endpoints: [(&str, &'static str, &'static str, Serve); 4] = [
+        let endpoints: [(&str, &'static str, &'static str, Serve); 5] = [
             (
                 "browse",
                 "Lists a directory.",
@@ -425,6 +427,13 @@ impl Actor for Files {
                 "Reads a part of a file.",
                 "`?path=&offset=&length=`: {data, offset}; offset -1 tells the size.",
                 read,
+            ),
+            (
+                "output",
+                "Reads a task's output in order, with its times.",
+                "`?path=SANDBOX`, with one of `lines=`, `since=SECONDS` and `cursor=`, and perhaps `file=stdout`: \
+                 {pieces: [{stream, micros, data}], next, has_more, dropped_bytes}. `data` is in Base64.",
+                output::serve,
             ),
             (
                 "download",

@@ -3,3 +3,4 @@
 
 pub mod library_path;
 pub mod output;
+pub mod times;

@@ -7,11 +7,13 @@
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::os::fd::{AsFd, OwnedFd};
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use rustix::fs::{Mode, OFlags, fchmod, fcntl_setfl};
 use rustix::io::{ioctl_fionread, read};
 use rustix::pipe::{PipeFlags, pipe_with};
+
+use crate::times::{Stream, Times};
 
 /// Only a process that has a pipe, or may trace one that has it, can reach its name. So it can be open to all users.
 const PIPE_MODE: u32 = 0o666;
@@ -47,6 +49,7 @@ pub struct Log {
     /// The bytes that the file has refused since the last successful write. Locked during a copy, to keep the order.
     lost_bytes: Mutex<usize>,
     first_errno: OnceLock<i32>,
+    times: Option<(Stream, Arc<Times>)>,
 }
 
 impl Log {
@@ -56,7 +59,17 @@ impl Log {
             file: file.into().into(),
             lost_bytes: Mutex::default(),
             first_errno: OnceLock::new(),
+            times: None,
         }
+    }
+
+    /// Takes the standard output and the standard error. Their times are noted in `sandbox`, if that could be opened.
+    pub fn pair(stdout: OwnedFd, stderr: OwnedFd, sandbox: Option<OwnedFd>) -> [Self; 2] {
+        let times = sandbox.map(|folder| Arc::new(Times::new(folder)));
+        [(Stream::Stdout, stdout), (Stream::Stderr, stderr)].map(|(stream, file)| Self {
+            times: times.clone().map(|times| (stream, times)),
+            ..Self::new(file)
+        })
     }
 
     /// Returns the number of the first error by which output was lost.
@@ -78,7 +91,12 @@ impl Log {
         let mut copied = 0;
         loop {
             let count = read(&pipe, &mut buffer[..])?;
-            self.append(buffer.get(..count).unwrap_or_default(), &mut lost_bytes);
+            let mut append =
+                || self.append(buffer.get(..count).unwrap_or_default(), &mut lost_bytes);
+            match &self.times {
+                Some((stream, times)) if count > 0 => times.record(*stream, &self.file, append),
+                _ => append(),
+            }
             copied += count;
             if count == 0 || copied as u64 >= waiting {
                 return Ok(copied);

@@ -16,6 +16,7 @@ mod status;
 use std::collections::HashMap;
 use std::fs;
 use std::io::{self, Write as _};
+use std::os::fd::AsFd;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -32,6 +33,7 @@ use extensions::results::has_result;
 use futures_util::StreamExt as _;
 use messages::v1::{TaskId, TaskInfo};
 use model::image_rules::ImageRules;
+use task_process::times::{Stream, Times};
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -244,7 +246,10 @@ impl Shared {
             return Err("it has not started".to_owned());
         };
         let name = self.name();
-        if let Err(lost) = copy(output, is_result).await {
+        let times = fs::File::open(&self.options.setting.sandbox)
+            .map(Times::new)
+            .ok();
+        if let Err(lost) = copy(output, times.as_ref(), is_result).await {
             return Ok(lost);
         }
         let mut status = status.await.ok().flatten();
@@ -263,7 +268,7 @@ impl Shared {
                     let copying = async {
                         let config = found.config.unwrap_or_default();
                         match attach(engine, name, &config).await {
-                            Ok(output) => copy(output, is_result).await,
+                            Ok(output) => copy(output, times.as_ref(), is_result).await,
                             Err(_) => Ok(()),
                         }
                     };
@@ -391,14 +396,16 @@ async fn first_status(engine: &Docker, found: &ContainerInspectResponse) -> Opti
 }
 
 /// Copies output to that of this process, which goes to the sandbox. Fails only if a result can't be written.
-async fn copy(attached: AttachContainerResults, is_result: bool) -> Result<(), Exit> {
+async fn copy(
+    attached: AttachContainerResults,
+    times: Option<&Times>,
+    is_result: bool,
+) -> Result<(), Exit> {
     let mut output = attached.output;
     while let Some(Ok(part)) = output.next().await {
         let written = match &part {
-            LogOutput::StdErr { message } => io::stderr().write_all(message),
-            _ => io::stdout()
-                .write_all(part.as_ref())
-                .and_then(|()| io::stdout().flush()),
+            LogOutput::StdErr { message } => append(io::stderr(), Stream::Stderr, times, message),
+            _ => append(io::stdout(), Stream::Stdout, times, part.as_ref()),
         };
         if let Err(error) = written {
             if is_result {
@@ -409,6 +416,12 @@ async fn copy(attached: AttachContainerResults, is_result: bool) -> Result<(), E
         }
     }
     Ok(())
+}
+
+fn append(log: impl AsFd, stream: Stream, times: Option<&Times>, data: &[u8]) -> io::Result<()> {
+    let file = fs::File::from(log.as_fd().try_clone_to_owned()?);
+    let write = || (&file).write_all(data);
+    times.map_or_else(write, |times| times.record(stream, &file, write))
 }
 
 async fn inspect(engine: &Docker, name: &str) -> Result<ContainerInspectResponse, Error> {

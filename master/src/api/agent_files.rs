@@ -49,6 +49,11 @@ pub(crate) fn publish(published: &SharedSnapshot, about: &About, context: &Conte
              `framework_id=&task_id=` for `agent_id=`, the path starts in that task's sandbox.",
         ),
         (
+            "files/output",
+            "Reads a task's output in order, with its times.",
+            "`?agent_id=&path=`, or `?framework_id=&task_id=&path=`: as the agent's `/files/output`.",
+        ),
+        (
             "files/download",
             "Downloads a file from an agent.",
             "`?agent_id=&path=`: as the agent's `/files/download`.",
@@ -131,7 +136,7 @@ fn address(
         Access::to(&snapshot, request.principal(), file).map_err(|error| refusal(&error))?;
     let address = access::locate(&snapshot, &agent_name::resolve(&snapshot, agent)?)?;
     let mut target = format!("/{path}?path={}", percent::encode(file));
-    for name in ["offset", "length"] {
+    for name in ["offset", "length", "file", "lines", "since", "cursor"] {
         if let Some(value) = request.query(name) {
             target.push_str(&format!("&{name}={}", percent::encode(value)));
         }

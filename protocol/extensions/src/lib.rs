@@ -15,6 +15,7 @@
 //! | [`networks`] | both | the lists of the groups' private networks |
 //! | [`descriptions`] | both | the owner and the generation of each copy of a volume |
 //! | [`results`] | both | the results of batches, and the sandboxes that agents keep for detached ones |
+//! | [`output`] | an agent | a task's output in order, with its times |
 //! | [`disk`] | neither | the size of the reserve, on which both must agree |
 //! | [`hosted`] | the scheduler | the request that the master confine a team's batches, and their owners |
 //! | [`team_usage`] | both, and the master | what each team holds, and its limits |
@@ -31,6 +32,7 @@ pub mod image_settings;
 pub mod images;
 pub mod launches;
 pub mod networks;
+pub mod output;
 pub mod results;
 pub mod session;
 pub mod task;

@@ -12,6 +12,7 @@ use std::str::FromStr;
 
 use client::cluster::{Cluster, DownloadError};
 use daemon::flags::Flags;
+use extensions::output::TIMES_FILE;
 use extensions::results::SUCCESSES_FILE;
 use messages::v1::Task;
 use model::sandbox;
@@ -22,7 +23,14 @@ use serde::Deserialize;
 const MAX_ENTRIES: usize = 10_000;
 
 /// The files of a sandbox that `--output` has anyway, or that are the executor's own.
-const OUTPUT_FILES: [&str; 5] = ["stdout", "stderr", "stdout.1", "stderr.1", SUCCESSES_FILE];
+const OUTPUT_FILES: [&str; 6] = [
+    "stdout",
+    "stderr",
+    "stdout.1",
+    "stderr.1",
+    TIMES_FILE,
+    SUCCESSES_FILE,
+];
 
 /// A path in a command's folder, in which `*` stands for any part of a name.
 #[derive(Debug, Clone, PartialEq, Eq)]

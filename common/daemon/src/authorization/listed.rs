@@ -7,13 +7,14 @@ use model::acls::Action;
 const FOR_ALL_LOGINS: &[&str] = &[
     // Several daemons have these. The empty path is the front page, and a path without an endpoint.
     "", "/api/v1", "/assets", "/files/browse", "/files/download", "/files/read", "/health", "/help", "/state", "/version",
-    "/executor-actors",
+    "/executor-actors", "/files/output",
     // The master.
     "/agent", "/api/v1/scheduler", "/create-volumes", "/destroy-volumes", "/election", "/explain", "/framework",
     "/frameworks", "/machine/down", "/machine/up", "/maintenance/schedule", "/maintenance/status", "/missing-agents",
     "/own-teams", "/quota", "/redirect", "/reserve", "/roles", "/shell", "/shell/input", "/slaves", "/state-summary", "/task",
     "/task-command", "/tasks", "/team-usage", "/teardown", "/ui/agents", "/ui/frameworks", "/ui/maintenance", "/ui/masters",
     "/ui/roles", "/ui/services", "/ui/tasks", "/unreserve", "/usage", "/usage/history", "/weights",
+    "/manual", "/ui/names", "/ui/scheduler",
     // The agent.
     "/api/v1/executor", "/api/v1/executor/containers", "/open-volumes",
     "/volumes/compare", "/volumes/export", "/volumes/import", "/volumes/usage",
@@ -21,6 +22,7 @@ const FOR_ALL_LOGINS: &[&str] = &[
     "/candidates", "/deployments", "/evacuate", "/jobs", "/output", "/ping", "/proxies", "/scheduler", "/services",
     "/summary", "/teams", "/ui", "/v1", "/v1/scheduler", "/v2/apps", "/v2/deployments", "/v2/events", "/v2/groups", "/v2/info",
     "/v2/leader", "/v2/plugins", "/v2/pods", "/v2/queue", "/v2/tasks", "/v1/uploads", "/batches", "/v1/batches",
+    "/cluster",
 ];
 
 /// Returns the action and object that an endpoint needs, if Apache Mesos has no rule for it.
