@@ -2,11 +2,12 @@
 
 mod download;
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
 use daemon::flags::{MasterLocator, ZkUrl};
+use extensions::output::OutputPage;
 use http::header::{ACCEPT, CONTENT_TYPE, LOCATION};
 use http::{Method, Request, StatusCode};
 use messages::v1::TaskState;
@@ -26,8 +27,9 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::detector::{Detector, ListDetector, Standings, detector};
 use crate::http_client::fetch::FetchError;
+use crate::http_client::pool::Pool;
 use crate::http_client::{Authorization, Client, Endpoint, EndpointError};
-use crate::settings;
+use crate::{gateway, settings};
 
 pub use download::DownloadError;
 
@@ -45,6 +47,9 @@ const ELECTION_GRACE: Duration = Duration::from_secs(1);
 
 /// Maximum time for the restart of a single master that has a supervisor.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Maximum time for the first master to name the leader, before all are asked.
+const REFERRAL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Delay before a request is repeated while the leadership passes to another master.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
@@ -147,7 +152,7 @@ impl ClusterError {
 enum Route {
     /// The address of one master, which redirects to the leader.
     Address(String),
-    /// Several masters, which are asked for the leader before each request.
+    /// Several masters, which are asked for the leader.
     List(Vec<Peer>),
     ZooKeeper(ZkUrl, Arc<dyn Detector>),
     /// There is none, for this reason.
@@ -184,6 +189,16 @@ pub struct Cluster {
     route: Route,
     /// The client's credentials, if it has any.
     pub authorization: Option<Authorization>,
+    command: Option<CommandState>,
+}
+
+/// The state that a user's command keeps between its requests.
+#[derive(Debug)]
+struct CommandState {
+    pool: Pool,
+    /// The master that has answered last, until a request fails.
+    leader: Mutex<Option<String>>,
+    tell_user: fn(&str),
 }
 
 impl Cluster {
@@ -200,7 +215,36 @@ impl Cluster {
             node,
             route: Route::parse(master),
             authorization,
+            command: None,
         }
+    }
+
+    /// Makes this the client of a user's command. It remembers the leader and its connections until a request fails,
+    /// and calls `tell_user` when it begins to wait for the scheduler.
+    #[must_use]
+    pub fn for_command(self, tell_user: fn(&str)) -> Self {
+        let command = Some(CommandState {
+            pool: Pool::default(),
+            leader: Mutex::default(),
+            tell_user,
+        });
+        Self { command, ..self }
+    }
+
+    pub(crate) fn tell_user(&self, text: &str) {
+        if let Some(command) = &self.command {
+            (command.tell_user)(text);
+        }
+    }
+
+    fn leader(&self) -> Option<MutexGuard<'_, Option<String>>> {
+        let leader = self.command.as_ref()?.leader.lock();
+        Some(leader.unwrap_or_else(PoisonError::into_inner))
+    }
+
+    fn client_with(&self, authorization: Option<Authorization>) -> Client {
+        let pool = self.command.as_ref().map(|command| command.pool.clone());
+        Client::new(self.node.clone(), authorization).with_pool(pool)
     }
 
     /// Asks each master for its part in the election. Returns `None` unless this client has a list of masters.
@@ -214,22 +258,19 @@ impl Cluster {
 
     /// Returns a client with the same credentials, for requests to single daemons.
     pub fn client(&self) -> Client {
-        Client::new(self.node.clone(), self.authorization.clone())
+        self.client_with(self.authorization.clone())
     }
 
     /// Returns a client without credentials, for servers that must not see them.
     pub fn anonymous_client(&self) -> Client {
-        Client::new(self.node.clone(), None)
+        self.client_with(None)
     }
 
     /// Returns a client for a server that only claims to belong to the cluster. It has the credentials only if such a
     /// server can't use them elsewhere.
     pub fn client_for_strangers(&self) -> Client {
         let authorization = self.authorization.clone();
-        Client::new(
-            self.node.clone(),
-            authorization.filter(Authorization::is_scoped),
-        )
+        self.client_with(authorization.filter(Authorization::is_scoped))
     }
 
     /// Returns whether the client has a login of a cluster from `mesos init`. Such a cluster always has a scheduler,
@@ -248,6 +289,21 @@ impl Cluster {
             Route::ZooKeeper(url, detector) => self.ask_zookeeper(url, &**detector).await,
             Route::Invalid(reason) => Err(ClusterError::Locator(reason.clone())),
         }
+    }
+
+    /// Asks the first master for the leader. Through a gateway, asking all at once would open a connection for each.
+    async fn ask_first_master(&self) -> Option<String> {
+        let (Route::List(masters), Some(_)) = (&self.route, gateway::selected()) else {
+            return None;
+        };
+        let endpoint = Endpoint::at(&masters.first()?.authority(), "/master/redirect").ok()?;
+        let client = self.client().with_timeout(REFERRAL_TIMEOUT);
+        let response = client
+            .request(Method::GET, &endpoint, Bytes::new())
+            .await
+            .ok()?;
+        let location = response.headers().get(LOCATION)?.to_str().ok()?;
+        Some(endpoint.redirected(location).ok()?.authority())
     }
 
     async fn ask_masters(&self, masters: &[Peer]) -> Result<String, ClusterError> {
@@ -291,37 +347,71 @@ impl Cluster {
         body: Bytes,
         only_reads: bool,
     ) -> Result<Bytes, ClusterError> {
+        let is_temporary = |result: &Result<Bytes, ClusterError>| match result {
+            Err(
+                ClusterError::Unreachable(FetchError::Unreachable(_))
+                | ClusterError::Refused { status: 503, .. },
+            ) => true,
+            // The master may have made a change before the connection broke.
+            Err(ClusterError::Unreachable(FetchError::Failed(_))) => only_reads,
+            _ => false,
+        };
+        let remembered = self.leader().and_then(|leader| leader.clone());
+        let presumed = match remembered {
+            None => self.ask_first_master().await,
+            remembered => remembered,
+        };
+        if let Some(leader) = presumed {
+            let result = self.try_request(leader, &method, path, &body).await;
+            let is_frozen = matches!(
+                result,
+                Err(ClusterError::Unreachable(FetchError::TimedOut { .. }))
+            );
+            if !(is_temporary(&result) || is_frozen && only_reads) {
+                return result;
+            }
+        }
         let started = Instant::now();
         loop {
-            let result = self.try_request(&method, path, &body).await;
-            let is_temporary = match &result {
-                Err(
-                    ClusterError::Unreachable(FetchError::Unreachable(_))
-                    | ClusterError::Refused { status: 503, .. },
-                ) => true,
-                // The master may have made a change before the connection broke.
-                Err(ClusterError::Unreachable(FetchError::Failed(_))) => only_reads,
-                _ => false,
-            };
+            let result = self
+                .try_request(self.master_address().await?, &method, path, &body)
+                .await;
             let limit = match self.route {
                 Route::List(_) | Route::ZooKeeper(..) => ELECTION_TIMEOUT,
                 _ if self.is_from_init() => RESTART_TIMEOUT,
                 _ => Duration::ZERO,
             };
-            if !is_temporary || started.elapsed() >= limit {
+            if !is_temporary(&result) || started.elapsed() >= limit {
                 return result;
             }
             sleep(RETRY_DELAY).await;
         }
     }
 
+    /// Sends a request to one master, and remembers that master unless the request fails on the way.
     async fn try_request(
         &self,
+        master: String,
         method: &Method,
         path: &str,
         body: &Bytes,
     ) -> Result<Bytes, ClusterError> {
-        let mut endpoint = Endpoint::at(&self.master_address().await?, path)?;
+        let result = self.follow_redirects(&master, method, path, body).await;
+        if let Some(mut leader) = self.leader() {
+            let has_failed = result.as_ref().is_err_and(ClusterError::is_temporary);
+            *leader = (!has_failed).then_some(master);
+        }
+        result
+    }
+
+    async fn follow_redirects(
+        &self,
+        master: &str,
+        method: &Method,
+        path: &str,
+        body: &Bytes,
+    ) -> Result<Bytes, ClusterError> {
+        let mut endpoint = Endpoint::at(master, path)?;
         let client = self.client().with_max_response_bytes(MAX_RESPONSE_BYTES);
         for _ in 0..MAX_REDIRECTS {
             let mut request = Request::new(body.clone());
@@ -479,6 +569,24 @@ impl Cluster {
             "/master/files/read?agent_id={}&path={}&offset={offset}",
             percent::encode(&task.agent_id.value),
             percent::encode(&path),
+        ))
+        .await
+    }
+
+    /// Reads a part of a task's output. `query` has further parameters of `/files/output`, each after a `&`.
+    ///
+    /// # Errors
+    ///
+    /// With 404 if there is no output, or if the master or the agent is older than 1.15.
+    pub async fn read_output(
+        &self,
+        task: &v1::Task,
+        query: &str,
+    ) -> Result<OutputPage, ClusterError> {
+        self.json(&format!(
+            "/master/files/output?agent_id={}&path={}{query}",
+            percent::encode(&task.agent_id.value),
+            percent::encode(&sandbox::path(task)),
         ))
         .await
     }

@@ -264,6 +264,7 @@ impl<'a> Scheduler<'a> {
             Instant::now() + self.failover_timeout,
             format!("/v1/{path}"),
         );
+        let mut has_told_user = false;
         loop {
             let result = self.call_once(method.clone(), &path, body.clone()).await;
             let can_repeat = match &result {
@@ -276,6 +277,10 @@ impl<'a> Scheduler<'a> {
             };
             if !can_repeat || Instant::now() >= deadline {
                 return result;
+            }
+            if !std::mem::replace(&mut has_told_user, true) {
+                let seconds = self.failover_timeout.as_secs();
+                self.cluster.tell_user(&format!("The scheduler doesn't answer. Waiting up to {seconds} s for it, or for another one."));
             }
             sleep(RETRY_DELAY).await;
         }

@@ -1,4 +1,4 @@
-//! Single requests, each over a connection of its own. A [`Client`] adds its credentials and limits to them.
+//! Single requests. A [`Client`] adds its credentials and limits to them.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -8,11 +8,13 @@ use http::header::{AUTHORIZATION, HOST};
 use http::{HeaderValue, Method, Request, Response};
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
 use hyper::body::{Body, Incoming};
+use hyper::client::conn::http1::SendRequest;
 use runtime::Node;
 use runtime::units::DurationText;
 use thiserror::Error;
 
 use super::connection::{cause, connect};
+use super::pool::Pool;
 use super::{Authorization, Endpoint};
 use crate::gateway;
 
@@ -27,6 +29,8 @@ pub struct Client {
     authorization: Option<Authorization>,
     timeout: Duration,
     max_response_bytes: usize,
+    /// Without it, each request has a connection of its own.
+    pool: Option<Pool>,
 }
 
 impl Client {
@@ -37,7 +41,12 @@ impl Client {
             authorization,
             timeout: DEFAULT_TIMEOUT,
             max_response_bytes: DEFAULT_MAX_RESPONSE_BYTES,
+            pool: None,
         }
+    }
+
+    pub(crate) fn with_pool(self, pool: Option<Pool>) -> Self {
+        Self { pool, ..self }
     }
 
     /// Sets the maximum time for a response.
@@ -81,8 +90,46 @@ impl Client {
         endpoint: &Endpoint,
         request: Request<Bytes>,
     ) -> Result<Response<Bytes>, FetchError> {
-        let (request, size) = (self.authorize(endpoint, request), self.max_response_bytes);
-        fetch(&self.node, endpoint, request, self.timeout, size).await
+        let exchange = self.exchange(endpoint, self.authorize(endpoint, request));
+        let response = tokio::time::timeout(self.timeout, exchange).await;
+        response.map_err(|_| FetchError::TimedOut {
+            authority: endpoint.authority(),
+            limit: self.timeout,
+        })?
+    }
+
+    async fn exchange(
+        &self,
+        endpoint: &Endpoint,
+        mut request: Request<Bytes>,
+    ) -> Result<Response<Bytes>, FetchError> {
+        let server = address_to(endpoint, &mut request)?;
+        let idle = match &self.pool {
+            Some(pool) => pool.take(&server.authority()).await,
+            None => None,
+        };
+        let mut sender = match idle {
+            Some(sender) => sender,
+            None => dial(&self.node, &server).await?,
+        };
+        let (head, body) = transmit(&mut sender, &server, request.map(Full::new))
+            .await?
+            .into_parts();
+        let body = Limited::new(body, self.max_response_bytes).collect().await;
+        let body = body.map_err(|error| {
+            if error.is::<LengthLimitError>() {
+                FetchError::TooLarge {
+                    authority: endpoint.authority(),
+                    limit: self.max_response_bytes,
+                }
+            } else {
+                FetchError::Failed(format!("the connection to {endpoint} broke: {error}"))
+            }
+        })?;
+        if let Some(pool) = &self.pool {
+            pool.put(server.authority(), sender);
+        }
+        Ok(Response::from_parts(head, body.to_bytes()))
     }
 
     /// Sends a request whose response is a stream, and returns when the head of that has arrived.
@@ -178,22 +225,42 @@ pub async fn send<B>(
 where
     B: Body<Data = Bytes, Error = Infallible> + 'static,
 {
+    let server = address_to(endpoint, &mut request)?;
+    transmit(&mut dial(node, &server).await?, &server, request).await
+}
+
+/// Sets a request's host and path. Returns the server that gets it, which may be a gateway.
+fn address_to<B>(endpoint: &Endpoint, request: &mut Request<B>) -> Result<Endpoint, FetchError> {
     if !endpoint.is_direct() {
         gateway::authorize(request.headers_mut());
     }
-    let endpoint = &*gateway::route(endpoint);
-    let failed = |error: String| FetchError::Failed(error);
-    let host = HeaderValue::try_from(endpoint.authority());
-    let host = host.map_err(|error| failed(format!("invalid host: {error}")))?;
+    let server = gateway::route(endpoint).into_owned();
+    let host = HeaderValue::try_from(server.authority());
+    let host = host.map_err(|error| FetchError::Failed(format!("invalid host: {error}")))?;
     request.headers_mut().insert(HOST, host);
-    let path = endpoint.path().parse();
-    *request.uri_mut() = path.map_err(|error| failed(format!("invalid path: {error}")))?;
-    let connected = connect(node, endpoint).await;
-    let mut connection = connected.map_err(|error| FetchError::Unreachable(error.to_string()))?;
-    let sent = connection.send_request(request).await;
+    let path = server.path().parse();
+    *request.uri_mut() =
+        path.map_err(|error| FetchError::Failed(format!("invalid path: {error}")))?;
+    Ok(server)
+}
+
+async fn dial<B>(node: &Node, server: &Endpoint) -> Result<SendRequest<B>, FetchError>
+where
+    B: Body<Data = Bytes, Error = Infallible> + 'static,
+{
+    let connected = connect(node, server).await;
+    connected.map_err(|error| FetchError::Unreachable(error.to_string()))
+}
+
+async fn transmit<B: Body + 'static>(
+    sender: &mut SendRequest<B>,
+    server: &Endpoint,
+    request: Request<B>,
+) -> Result<Response<Incoming>, FetchError> {
+    let sent = sender.send_request(request).await;
     sent.map_err(|error| {
-        failed(format!(
-            "the connection to {endpoint} broke: {}",
+        FetchError::Failed(format!(
+            "the connection to {server} broke: {}",
             cause(&error)
         ))
     })
@@ -212,22 +279,9 @@ pub async fn fetch(
     limit: Duration,
     max_bytes: usize,
 ) -> Result<Response<Bytes>, FetchError> {
-    let whole = async {
-        let (head, body) = open(node, endpoint, request, limit).await?.into_parts();
-        match Limited::new(body, max_bytes).collect().await {
-            Ok(body) => Ok(Response::from_parts(head, body.to_bytes())),
-            Err(error) if error.is::<LengthLimitError>() => Err(FetchError::TooLarge {
-                authority: endpoint.authority(),
-                limit: max_bytes,
-            }),
-            Err(error) => Err(FetchError::Failed(format!(
-                "the connection to {endpoint} broke: {error}"
-            ))),
-        }
-    };
-    let whole = tokio::time::timeout(limit, whole).await;
-    whole.map_err(|_| FetchError::TimedOut {
-        authority: endpoint.authority(),
-        limit,
-    })?
+    let client = Client::new(node.clone(), None).with_timeout(limit);
+    client
+        .with_max_response_bytes(max_bytes)
+        .send(endpoint, request)
+        .await
 }

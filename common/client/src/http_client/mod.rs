@@ -10,6 +10,7 @@ pub(crate) mod connection;
 mod content_type;
 mod endpoint;
 pub mod fetch;
+pub(crate) mod pool;
 mod session;
 mod session_config;
 mod session_end;
