@@ -102,6 +102,8 @@ pub struct Framework<P: Plan> {
     outcome: Result<(), String>,
     over: Option<oneshot::Sender<Outcome<P>>>,
     tally: watch::Sender<Option<Tally>>,
+    /// The task that has started last, if the plan shows its output.
+    running: watch::Sender<Option<messages::v1::Task>>,
     /// Whether the plan needs the master's list of agents.
     asks_for_agents: watch::Sender<bool>,
     /// Gets the result of each command once it is stored.
@@ -169,6 +171,7 @@ impl<P: Plan> Framework<P> {
             outcome: Ok(()),
             over: Some(over),
             tally: watch::Sender::new(None),
+            running: watch::Sender::new(None),
             asks_for_agents: watch::Sender::new(false),
             records: None,
         };
@@ -204,6 +207,11 @@ impl<P: Plan> Framework<P> {
     /// Returns a receiver of the plan's progress.
     pub(crate) fn watch_tally(&self) -> watch::Receiver<Option<Tally>> {
         self.tally.subscribe()
+    }
+
+    /// Returns a receiver of the task that has started last, if the plan shows its output.
+    pub(crate) fn watch_output(&self) -> Option<watch::Receiver<Option<messages::v1::Task>>> {
+        (self.state.plan.shows_output()).then(|| self.running.subscribe())
     }
 
     /// Returns a receiver of whether the plan needs calls of [`Self::set_agents`].

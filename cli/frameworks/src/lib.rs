@@ -21,6 +21,7 @@ mod former_paths;
 mod framework;
 pub mod jobs;
 mod journal;
+mod live_output;
 pub mod missing_file;
 mod plan;
 mod program;

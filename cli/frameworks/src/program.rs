@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::error::Error;
-use std::io::{self, Write as _};
+use std::io::{self, IsTerminal as _, Write as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -23,6 +23,7 @@ use crate::flags::Common;
 use crate::framework::Framework;
 use crate::jobs::Jobs;
 use crate::journal::{Journal, State};
+use crate::live_output::LiveOutput;
 use crate::plan::Plan;
 use crate::services::Services;
 use crate::{batch, missing_file, progress_bar, suitable_agents};
@@ -140,10 +141,19 @@ pub(crate) async fn run<P: Plan>(
     framework.set_master_flag(flags.shown().remove("master"));
     let connect = || Cluster::new(&common.master, common.authorization.clone());
     let collection = destinations.collect(|| framework.watch_records(), commands, connect());
+    let cluster = connect();
     let tallies = framework.watch_tally();
+    // Scripts expect the report before the output.
+    let follows = flags
+        .get::<Option<bool>>("follow")?
+        .unwrap_or_else(|| io::stdout().is_terminal());
+    let running = framework.watch_output().filter(|_| follows);
+    let mut live = running.is_some().then(LiveOutput::default);
     let progress = async {
         if is_detached {
             progress_bar::print_lines(tallies).await
+        } else if let Some((live, running)) = live.as_mut().zip(running) {
+            live.follow(running, &cluster).await
         } else {
             progress_bar::show(tallies, is_quiet).await
         }
@@ -155,7 +165,6 @@ pub(crate) async fn run<P: Plan>(
     };
     tracing::info!("state at {}{name}/state", runtime::tls::url(node.address()));
     let framework: Handle<_> = node.spawn(name, framework, Placement::Here)?;
-    let cluster = connect();
     let reload = async {
         check_needs(&needs, &cluster).await;
         reload(&framework, flags, &cluster).await
@@ -191,7 +200,7 @@ pub(crate) async fn run<P: Plan>(
         let _ = writeln!(io::stderr(), "Interrupted. {consequence}");
         return Ok(ExitCode::from(INTERRUPTED));
     }
-    let succeeded = report(&state, &cluster).await?;
+    let succeeded = report(&state, live, &cluster).await?;
     if let Some(task) = state.plan.failed_in_sandbox().filter(|_| !is_detached)
         && let Some(hint) = missing_file::hint(&cluster, &task).await
     {
@@ -211,8 +220,16 @@ fn log_warnings<P: Plan>(flags: &Flags) {
     }
 }
 
-/// Prints the plan's report, then the output of a single command. Returns whether all succeeded.
-async fn report<P: Plan>(state: &State<P>, cluster: &Cluster) -> Result<bool, String> {
+/// Prints the plan's report. The output of a single command follows it, unless that is live. Returns whether all succeeded.
+async fn report<P: Plan>(
+    state: &State<P>,
+    live: Option<LiveOutput>,
+    cluster: &Cluster,
+) -> Result<bool, String> {
+    let is_printed = match live.zip(state.last_task.as_ref()) {
+        Some((mut live, task)) => live.finish(task, cluster).await,
+        None => false,
+    };
     let ((text, succeeded), is_bare) = (state.plan.report(), state.plan.shows_only_output());
     let _ = match (is_bare, succeeded) {
         (false, _) => io::stdout().write_all(text.as_bytes()),
@@ -222,7 +239,7 @@ async fn report<P: Plan>(state: &State<P>, cluster: &Cluster) -> Result<bool, St
     let Some(task) = state
         .last_task
         .as_ref()
-        .filter(|_| state.plan.shows_output())
+        .filter(|_| state.plan.shows_output() && !is_printed)
     else {
         return Ok(succeeded);
     };

@@ -28,7 +28,8 @@ use crate::program::caution;
 use crate::shell;
 
 /// The flags that need the user's computer, each group with the advice for it.
-const REFUSED_FLAGS: [(&str, &str); 5] = [
+const REFUSED_FLAGS: [(&str, &str); 6] = [
+    ("follow", "`mesos logs NAME --follow` prints the output"),
     (
         "output keep_order only_output",
         "`mesos logs NAME --output=DIR` collects the output later",

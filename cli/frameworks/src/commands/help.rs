@@ -25,7 +25,7 @@ const GROUPS: [(&str, &str); 7] = [
     ),
     (
         "Output",
-        "only_output output collect keep_order log name quiet",
+        "follow only_output output collect keep_order log name quiet",
     ),
     ("The cluster", "master principal secret"),
     (

@@ -142,6 +142,11 @@ pub(super) const FLAGS: &[Flag] = &[
          of the commands.",
     ),
     Flag::bool(
+        "follow",
+        "Print the output of the one command as it comes, and the report after it. By\n\
+         default, if the standard output is a terminal.",
+    ),
+    Flag::bool(
         "only_output",
         "Print nothing but the output of the one command, byte for byte.",
     ),
@@ -190,6 +195,12 @@ pub(super) fn apply(plan: &mut Commands, flags: &Flags) -> Result<(), Box<dyn Er
     )?;
     if plan.terminal.shows_only_output && list.size()?.commands > 1 {
         return Err("--only-output is for one command. Collect the output of many by --output=DIR --keep-order".into());
+    }
+    if flags.get::<Option<bool>>("follow")? == Some(true) && list.size()?.commands > 1 {
+        return Err(
+            "--follow is for one command. For many, run `mesos logs NAME --follow` beside them"
+                .into(),
+        );
     }
     if retries_failed && plan.count() == 0 {
         caution("--state is new, so --retry-failed runs all commands");

@@ -1,7 +1,7 @@
 //! The framework's reactions to the events of its master.
 
 use actors::scheduler_driver::{Refusal, SchedulerActor, SchedulerDriver};
-use messages::v1::{AgentId, FrameworkId, Offer, TaskId, TaskState, TaskStatus};
+use messages::v1::{AgentId, FrameworkId, Offer, Task, TaskId, TaskState, TaskStatus};
 use model::claims::ClaimReport;
 use model::task_state::TaskStateExt as _;
 use runtime::Context;
@@ -125,6 +125,16 @@ impl<P: Plan> Framework<P> {
     fn apply(&mut self, status: &TaskStatus, context: &mut Context<'_, Self>) {
         if self.state.plan.updated(status) && self.change(context, |_, _| ()).is_none() {
             return;
+        }
+        if status.state() == TaskState::TaskRunning && self.state.plan.shows_output() {
+            self.running.send_replace(Some(Task {
+                task_id: status.task_id.clone(),
+                framework_id: FrameworkId {
+                    value: self.state.id.clone().unwrap_or_default(),
+                },
+                agent_id: status.agent_id.clone().unwrap_or_default(),
+                ..Task::default()
+            }));
         }
         let end = self.state.apply_update(status, context.wall_time());
         if P::IS_BATCH {
