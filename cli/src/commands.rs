@@ -183,6 +183,12 @@ enum Command {
         /// The shell.
         shell: Shell,
     },
+    /// Prints the names that a verb takes, for the scripts of `completions`.
+    #[command(hide = true)]
+    CompleteNames {
+        /// The first word after `mesos`.
+        verb: String,
+    },
     /// Prints the JSON Schema of `mesos deploy`'s files, for editors.
     Schema,
     /// Prints a file of a task, as Apache Mesos' mesos-cat.
@@ -295,13 +301,12 @@ fn arguments() -> Vec<OsString> {
 /// Returns a client with the credentials in the environment.
 fn connect(master: &str) -> Result<Cluster, Box<dyn Error>> {
     let login = Login::new(None, None)?;
-    Ok(Cluster::new(master, login.authorization))
+    Ok(Cluster::new(master, login.authorization).for_command(note))
 }
 
 async fn run(master: &str, mut command: Command) -> Result<(), Box<dyn Error>> {
     let cluster = connect(master)?;
     let name: Option<&mut dyn own_team::Relative> = match &mut command {
-        Command::Workloads(command) => command.name_mut(),
         Command::Logs(command) => Some(&mut command.task.task),
         Command::Inspect(command) => Some(&mut command.task.task),
         Command::Attach(command) => Some(&mut command.task.task),
@@ -316,6 +321,7 @@ async fn run(master: &str, mut command: Command) -> Result<(), Box<dyn Error>> {
     }
     match command {
         Command::Workloads(command) => command.run(&cluster).await,
+        Command::CompleteNames { verb } => completions::print_names(&cluster, &verb).await,
         Command::Ps(command) => command.run(&cluster).await,
         Command::Masters(format) => lists::masters(master, &format).await,
         Command::Agents(command) => command.run(&cluster).await,

@@ -10,6 +10,7 @@ pub mod execute;
 pub mod find;
 mod listed_masters;
 pub mod local;
+mod meaning;
 mod outage;
 mod output;
 mod release;

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::fmt::Write as _;
 use std::io::{self, IsTerminal as _, Write as _};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::Args;
 use messages::json;
@@ -18,6 +19,9 @@ use crate::table::table;
 
 /// Maximum number of items that a message names.
 const MAX_NAMED: usize = 10;
+
+/// Whether texts go to standard error, because standard output is for JSON.
+static IS_OUTPUT_FOR_JSON: AtomicBool = AtomicBool::new(false);
 
 /// The flag of a command that lists or shows something.
 #[derive(Debug, Clone, Copy, Default, Args)]
@@ -57,7 +61,15 @@ pub(crate) fn print(text: &[u8]) -> Result<(), Box<dyn Error>> {
 
 /// Writes a text that may contain names and messages of tasks.
 pub(crate) fn print_text(text: &str) -> Result<(), Box<dyn Error>> {
+    if IS_OUTPUT_FOR_JSON.load(Ordering::Relaxed) {
+        return Ok(io::stderr().write_all(printable(text).as_bytes())?);
+    }
     print(printable(text).as_bytes())
+}
+
+/// Sends all further texts to standard error, for a command that reports its progress and then prints JSON.
+pub(crate) fn keep_output_for_json() {
+    IS_OUTPUT_FOR_JSON.store(true, Ordering::Relaxed);
 }
 
 /// Writes a message that may name a command to run next.
@@ -74,7 +86,7 @@ pub(crate) fn print_json<T: Serialize>(value: &T) -> Result<(), Box<dyn Error>> 
 
 /// Writes a value as indented JSON.
 pub(crate) fn print_pretty(value: &impl Serialize) -> Result<(), Box<dyn Error>> {
-    print_text(&format!("{:#}\n", serde_json::to_value(value)?))
+    print(printable(&format!("{:#}\n", serde_json::to_value(value)?)).as_bytes())
 }
 
 /// Writes a line that is not the command's result to standard error.

@@ -80,14 +80,6 @@ pub(super) fn translate(
         ["status" | "ps", ref flags @ ..] if flags.contains(&"-o") => {
             return Err("`--json` prints JSON.");
         }
-        ["why", ref flags @ ..] if flags.contains(&"--json") => {
-            return Err("`mesos status NAME --json` prints the facts that `why` explains.");
-        }
-        ["logs", ref flags @ ..] if flags.iter().any(|it| it.starts_with("--since")) => {
-            return Err(
-                "A task's output has no times. `mesos logs NAME --lines=N` prints its end.",
-            );
-        }
         // The programs `mesos-services` and `mesos-jobs` have flags of their own, but neither these words nor `--json`.
         [noun, "list" | "ls" | "status", ..] | [noun] | [noun, "--json"]
             if !has_file && ours(noun).is_some() =>

@@ -5,27 +5,35 @@ mod collection;
 mod file;
 mod follow;
 mod hosted;
+mod order;
 mod output;
 mod results;
+mod timed;
 
 use std::error::Error;
 use std::path::PathBuf;
+use std::rc::Rc;
+use std::time::Duration;
 
 use clap::Args;
 use client::cluster::Cluster;
-use futures_util::future::{join_all, try_join};
+use extensions::output::Stream;
+use futures_util::future::{join_all, try_join_all};
 use messages::v1::Task;
 use messages::v1::master::response::GetTasks;
+use scheduler_core::spec::units::parse_duration;
 use task_names::{TaskName, shown};
 
 use self::collection::Collection;
 use self::file::SandboxFile;
-use self::output::{Closed, Output, Stream};
-use crate::batches::{self, precedence};
+use self::order::Order;
+use self::output::{Closed, Output};
+use self::timed::TimedOutput;
 use crate::commands::batch_log;
 use crate::find::{self, TaskArguments};
+use crate::meaning::{self, Meaning};
 use crate::output::note;
-use crate::scheduler::by_name::{self, Named};
+use crate::scheduler::by_name::Named;
 
 /// Maximum number of tasks whose output is merged.
 const MAX_MERGED: usize = 100;
@@ -56,6 +64,12 @@ pub(crate) struct Logs {
     /// Prints only this many lines from the end of each file.
     #[arg(short = 'n', long, alias = "tail")]
     lines: Option<usize>,
+    /// Prints only the output of this last span of time, such as 10m.
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration, conflicts_with_all = ["file", "lines", "output"])]
+    since: Option<Duration>,
+    /// Begins each line with the time at which it was written, in UTC.
+    #[arg(short, long, conflicts_with_all = ["file", "output"])]
+    timestamps: bool,
     /// Finds the task, by its name or number, in this log of `mesos run`.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["previous", "framework"])]
     log: Option<PathBuf>,
@@ -64,6 +78,8 @@ pub(crate) struct Logs {
     /// Whether the tasks are the commands of a whole batch.
     #[arg(skip)]
     is_of_batch: bool,
+    #[arg(skip)]
+    order: Rc<Order>,
 }
 
 impl Logs {
@@ -76,9 +92,12 @@ impl Logs {
             stderr: false,
             file: Some(file),
             lines: None,
+            since: None,
+            timestamps: false,
             log: None,
             collection: Collection::default(),
             is_of_batch: false,
+            order: Rc::default(),
         }
     }
 
@@ -94,11 +113,11 @@ impl Logs {
             let (_, task) = batch_log::find(log, &self.task.task)?;
             return self.print(cluster, &task, false, self.lines).await;
         }
-        let named = by_name::resolve(cluster, &self.task).await?;
-        if let Some(target) = precedence::meant(cluster, &self.task, &named).await? {
-            return hosted::print(self, cluster, target).await;
-        }
-        let batch = batches::meant(cluster, &self.task, &named).await?;
+        let (batch, named) = match meaning::resolve(cluster, &self.task).await? {
+            Meaning::Hosted(target) => return hosted::print(self, cluster, *target).await,
+            Meaning::Batch(batch, named) => (Some(*batch), named),
+            Meaning::Tasks(named) => (None, named),
+        };
         if self.collection.is_wanted() {
             return self
                 .collection
@@ -173,34 +192,60 @@ impl Logs {
         is_marked: bool,
         lines: Option<usize>,
     ) -> Result<(), Box<dyn Error>> {
-        let print = async |name: &str, stream: Stream| {
-            let file = SandboxFile {
-                task,
-                name,
-                is_rotated: self.file.is_none(),
-                lines,
-                follow: self.follow,
-            };
-            let mark = is_marked.then(|| shown(task).into_owned());
-            file.print(cluster, Output::new(stream, mark)).await
+        let mark = is_marked.then(|| shown(task).into_owned());
+        let to = |stream| Output::new(stream, mark.clone(), self.timestamps);
+        let file = |name| SandboxFile {
+            task,
+            name,
+            is_rotated: self.file.is_none(),
+            lines,
+            follow: self.follow,
         };
-        match (&self.file, self.stderr) {
-            (Some(file), _) => print(file, Stream::Stdout).await,
-            (None, true) => print("stderr", Stream::Stdout).await,
-            _ if TaskName::of(task).is_none() && !self.is_of_batch => {
-                print("stdout", Stream::Stdout).await
-            }
-            _ if self.follow => {
-                let (output, errors) = (
-                    print("stdout", Stream::Stdout),
-                    print("stderr", Stream::Stderr),
-                );
-                try_join(output, errors).await.map(drop)
-            }
-            _ => {
-                print("stdout", Stream::Stdout).await?;
-                print("stderr", Stream::Stderr).await
-            }
+        if let Some(name) = &self.file {
+            let mut output = to(Stream::Stdout);
+            return file(name)
+                .print(cluster, &mut output)
+                .await
+                .and(output.finish());
         }
+        let mut outputs = if self.stderr {
+            vec![(Stream::Stderr, to(Stream::Stdout))]
+        } else if TaskName::of(task).is_none() && !self.is_of_batch {
+            vec![(Stream::Stdout, to(Stream::Stdout))]
+        } else {
+            Stream::BOTH.map(|stream| (stream, to(stream))).into()
+        };
+        let timed = TimedOutput {
+            task,
+            lines,
+            since: self.since,
+            follow: self.follow,
+            order: &self.order,
+        };
+        let printed = async {
+            if timed.print(cluster, &mut outputs).await? {
+                return Ok(());
+            } else if self.since.is_some() {
+                note(&format!(
+                    "{} has no times, so --since has no effect.",
+                    shown(task)
+                ));
+            }
+            let files = (outputs.iter_mut())
+                .map(async |(stream, output)| file(stream.file()).print(cluster, output).await);
+            if self.follow {
+                return try_join_all(files).await.map(drop);
+            }
+            for printing in files {
+                printing.await?;
+            }
+            Ok(())
+        };
+        let printed = printed.await;
+        printed.and(
+            outputs
+                .iter_mut()
+                .try_for_each(|(_, output)| output.finish()),
+        )
     }
 }

@@ -23,6 +23,7 @@ use task_names::TaskName;
 
 use crate::batches::target::Target;
 use crate::batches::{self, Batch, precedence};
+use crate::meaning::{self, Meaning};
 use crate::output::hints::quote;
 use crate::output::{note, print_text};
 use crate::scheduler::by_name::{self, Named};
@@ -123,10 +124,11 @@ impl Kill {
         {
             return self.kill_commands(cluster, commands).await;
         }
-        let named = by_name::resolve(cluster, arguments).await?;
-        if let Some(batch) = batches::meant(cluster, arguments, &named).await? {
-            return self.cancel(cluster, batch, text).await;
-        }
+        let named = match meaning::resolve(cluster, arguments).await? {
+            Meaning::Hosted(target) => return self.kill_hosted(cluster, *target).await.map(drop),
+            Meaning::Batch(batch, _) => return self.cancel(cluster, *batch, text).await,
+            Meaning::Tasks(named) => named,
+        };
         if matches!(&named, Named::Workloads(selected) if selected.is_job)
             && let Ok(job) = text.parse()
             && cancel_due_runs(cluster, &job).await?

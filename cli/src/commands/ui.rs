@@ -13,7 +13,6 @@ use zookeeper::health::Candidate;
 use super::operator::call;
 use super::{connect, select};
 use crate::output::{note, print_text};
-use crate::scheduler::Scheduler;
 
 /// Opens the web UI.
 #[derive(Debug, Args)]
@@ -67,21 +66,12 @@ impl Ui {
     }
 }
 
-/// Returns the first page of a cluster without a gateway: that of its only scheduler, or else the master's.
+/// Returns the home of a cluster without a gateway, which is the leading master's.
 async fn direct_url(master: &str) -> Result<String, Box<dyn Error>> {
     let cluster = connect(master)?;
     let leader = cluster.call(call(Type::GetMaster)).await?.get_master;
     let leader = leader
         .and_then(|it| it.master_info)
         .ok_or(ClusterError::NoLeader)?;
-    let url = runtime::tls::url(Candidate::from(&leader).address.parse()?);
-    let scheduler = Scheduler::optional(&cluster)
-        .framework()
-        .await
-        .filter(|it| it.connected);
-    let page = scheduler.and_then(|it| it.framework_info.webui_url);
-    // Any framework can name any text, and the browser gets it as an argument.
-    Ok(page
-        .filter(|it| it.starts_with("http://") || it.starts_with("https://"))
-        .unwrap_or(url))
+    Ok(runtime::tls::url(Candidate::from(&leader).address.parse()?))
 }

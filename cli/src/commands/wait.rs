@@ -12,8 +12,10 @@ use super::FAILURE;
 use crate::backoff::Backoff;
 use crate::batches::lookup::{FIRST_ANSWER_TIMEOUT, find_all};
 use crate::batches::target::Target;
+use crate::meaning::other_work;
 use crate::outage::Outage;
 use crate::output::note;
+use crate::scheduler::owners::Owners;
 
 /// Waits for detached batches.
 #[derive(Debug, Args)]
@@ -33,9 +35,10 @@ impl Wait {
         // `None` once a batch was removed.
         let mut targets = Vec::new();
         for (name, found) in self.names.iter().zip(found) {
-            let unknown =
-                || format!("No detached batch is called '{name}'. `mesos status` lists them.");
-            targets.push(Some(found?.ok_or_else(unknown)?));
+            let Some(target) = found? else {
+                return Err(explain_unknown(cluster, name).await.into());
+            };
+            targets.push(Some(target));
         }
         let mut backoff = Backoff::default();
         loop {
@@ -91,4 +94,17 @@ async fn exit_code(Target { batch, command, .. }: &Target<'_>) -> Option<u8> {
                 .exit_code
         }
     }
+}
+
+async fn explain_unknown(cluster: &Cluster, name: &str) -> String {
+    let advice = if Owners::of(cluster, name).await.found.is_empty() {
+        other_work(cluster, name).await
+    } else {
+        Some(
+            "It is a service, job or group. `mesos deploy` and `mesos trigger` wait for those."
+                .to_owned(),
+        )
+    };
+    let advice = advice.as_deref().unwrap_or("`mesos status` lists them.");
+    format!("No detached batch is called '{name}'. {advice}")
 }

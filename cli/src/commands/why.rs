@@ -12,15 +12,17 @@ use std::path::PathBuf;
 use clap::Args;
 use client::cluster::Cluster;
 use messages::v1::master::response::GetTasks;
+use serde_json::{Value, json};
 
 use self::offers::explain_framework;
 use self::task::explain_task;
 use crate::ask_agents::ended_tasks;
-use crate::batches::{self, precedence, results};
+use crate::batches::results;
 use crate::commands::batch_log;
 use crate::find::{self, TaskArguments};
-use crate::output::{note, print_text};
-use crate::scheduler::by_name::{self, Named, Selected};
+use crate::meaning::{self, Meaning};
+use crate::output::{note, print_pretty, print_text};
+use crate::scheduler::by_name::{Named, Selected};
 use crate::scheduler::owners::Owners;
 use crate::scheduler::{Scheduler, SchedulerError, Workloads as _};
 use crate::suggest::did_you_mean;
@@ -36,27 +38,51 @@ pub(crate) struct Why {
     /// Finds the task, by its name or number, in this log of `mesos run`.
     #[arg(long, value_name = "FILE")]
     log: Option<PathBuf>,
+    /// Prints JSON: the explanation, and the facts that `mesos status --json` has.
+    #[arg(long)]
+    json: bool,
 }
 
 impl Why {
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+        let (explanation, status) = self.explain(cluster).await?;
+        if self.json {
+            return print_pretty(
+                &json!({"name": self.name, "explanation": explanation, "status": status}),
+            );
+        }
+        print_text(&explanation)
+    }
+
+    /// Returns the explanation, and the scheduler's facts if it has any.
+    async fn explain(&self, cluster: &Cluster) -> Result<(String, Value), Box<dyn Error>> {
         if let Some(log) = &self.log {
             let (record, task) = batch_log::find(log, &self.name)?;
-            print_text(&record.describe())?;
-            return print_text(&explain_task(cluster, &task).await?);
+            return Ok((
+                record.describe() + &explain_task(cluster, &task).await?,
+                Value::Null,
+            ));
         }
         let owners = Owners::of(cluster, &self.name).await;
+        let members: Vec<_> = owners.members().map(|(_, status)| status).collect();
+        let facts = match owners.workloads().next() {
+            Some((_, status)) => json!(status),
+            None => json!((!members.is_empty()).then_some(&members)),
+        };
         if !self.name.contains('@') && owners.workloads().any(|(_, it)| it.batch.is_none()) {
-            return print_text(&workload::explain_all(&owners).await);
+            return Ok((workload::explain_all(&owners).await, facts));
         }
-        let arguments = TaskArguments::named(self.name.clone());
-        let named = by_name::resolve(cluster, &arguments).await?;
-        if let Some(target) = precedence::meant(cluster, &arguments, &named).await? {
-            return print_text(&hosted::explain(cluster, target).await?);
-        }
-        if let Some(batch) = batches::meant(cluster, &arguments, &named).await? {
-            return print_text(&batch::explain(cluster, batch).await?);
-        }
+        let named = match meaning::resolve(cluster, &TaskArguments::named(self.name.clone()))
+            .await?
+        {
+            Meaning::Hosted(target) => {
+                let facts = (target.command.as_ref())
+                    .map_or_else(|| json!(target.batch.status), |command| json!(command));
+                return Ok((hosted::explain(cluster, *target).await?, facts));
+            }
+            Meaning::Batch(batch, _) => return Ok((batch::explain(cluster, *batch).await?, facts)),
+            Meaning::Tasks(named) => named,
+        };
         let text = match named {
             Named::Other(tasks) => self.explain_other(cluster, tasks).await?,
             Named::Workloads(selected) => {
@@ -64,14 +90,12 @@ impl Why {
                 let mut registered = frameworks.frameworks.iter();
                 match registered.find(|it| it.framework_info.name == self.name) {
                     Some(framework) => explain_framework(cluster, framework, &frameworks).await?,
-                    None if owners.members().next().is_some() => {
-                        workload::explain_group(&owners).await
-                    }
+                    None if !members.is_empty() => workload::explain_group(&owners).await,
                     None => explain_tasks(cluster, &selected, &owners).await?,
                 }
             }
         };
-        print_text(&text)
+        Ok((text, facts))
     }
 
     /// Explains a task or framework.

@@ -137,13 +137,21 @@ fn instance_table(status: &Status) -> String {
         rows.zip(&status.instances)
             .map(|([state, addresses, age, version, name, _], it)| {
                 let host = it.machine.clone().unwrap_or_default();
+                let is_current = status.equivalent_versions.contains(&version);
                 [
                     name,
                     state,
                     host,
                     addresses,
                     age,
-                    version_name(status, &version),
+                    version_name(
+                        status,
+                        if is_current {
+                            &status.version
+                        } else {
+                            &version
+                        },
+                    ),
                 ]
             });
     let titles = ["INSTANCE", "STATE", "HOST", "ADDRESSES", "AGE", "VERSION"];

@@ -18,8 +18,8 @@ use super::launches::{self, Launch};
 use super::owners::Owners;
 use super::{Scheduler, id, recorded};
 use crate::ask_agents::ended_tasks;
-use crate::batches::precedence;
 use crate::find::{TaskArguments, all_tasks, is_active};
+use crate::meaning::{self, Meaning};
 use crate::output::hints::quote;
 use crate::output::{note, some_of};
 
@@ -49,7 +49,7 @@ pub(crate) struct Selected {
     pub(crate) launches: Vec<Launch>,
 }
 
-/// Finds out what a name stands for. A task's ID comes first, then a service or job, then the name of
+/// Finds the tasks that a name stands for. A task's ID comes first, then a service or job, then the name of
 /// another task, and then a group. The tasks of teams' own frameworks come last, so they can't take the name of a service.
 pub(crate) async fn resolve(
     cluster: &Cluster,
@@ -237,10 +237,10 @@ pub(crate) async fn one_task(
     cluster: &Cluster,
     arguments: &TaskArguments,
 ) -> Result<Task, Box<dyn Error>> {
-    let named = resolve(cluster, arguments).await?;
-    if let Some(target) = precedence::meant(cluster, arguments, &named).await? {
-        return target.task().await;
-    }
+    let named = match meaning::resolve(cluster, arguments).await? {
+        Meaning::Hosted(target) => return target.task().await,
+        Meaning::Batch(_, named) | Meaning::Tasks(named) => named,
+    };
     let selected = match named {
         Named::Workloads(selected) => selected,
         Named::Other(tasks) => return arguments.find_among(cluster, tasks).await,

@@ -18,7 +18,7 @@ pub(crate) mod volume_moves;
 mod volumes;
 pub(crate) mod warnings;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use model::FrameworkId;
@@ -134,6 +134,9 @@ pub struct Status {
     pub is_volume: bool,
     /// Its current version.
     pub version: String,
+    /// The earlier versions whose instances run the current definition, as after `mesos scale`. Only in the status of a single workload.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub equivalent_versions: BTreeSet<String>,
     /// The number of each version that is kept, by its time. Only in the status of a single workload.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub version_numbers: BTreeMap<String, u32>,
@@ -378,6 +381,13 @@ impl Status {
                 .keys()
                 .rev()
                 .map(ToString::to_string)
+                .collect(),
+            equivalent_versions: (workload.instances.values())
+                .filter(|instance| {
+                    instance.config == workload.current.config
+                        && instance.version != workload.current.version
+                })
+                .map(|instance| instance.version.to_string())
                 .collect(),
             version_numbers: (workload.numbered_versions())
                 .map(|(number, it)| (it.to_string(), number))

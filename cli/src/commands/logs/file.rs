@@ -1,23 +1,20 @@
-//! Prints one file of a task's sandbox, through rotations and outages.
+//! Prints one file of a task's sandbox, through rotations and outages. Agents before 1.15 serve output only in this way.
 
 use std::error::Error;
-use std::time::Duration;
 
 use client::cluster::{Cluster, ClusterError, FilePart};
 use messages::v1::Task;
 use task_names::shown;
 use tokio::time::sleep;
 
+use super::order::POLL_INTERVAL;
 use super::output::Output;
 use crate::find::is_active;
 use crate::outage::Outage;
 
-/// Interval for asking for more output.
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
-
 /// Number of times that the master must call a task ended, with a read in between. A new master
 /// knows no task until its agent has returned, and a read succeeds only after that.
-const END_CONFIRMATIONS: u8 = 2;
+pub(super) const END_CONFIRMATIONS: u8 = 2;
 
 /// Maximum number of bytes to read for the last lines.
 const MAX_TAIL_BYTES: u64 = 60_000;
@@ -38,12 +35,8 @@ impl SandboxFile<'_> {
     pub(super) async fn print(
         &self,
         cluster: &Cluster,
-        mut output: Output,
+        output: &mut Output,
     ) -> Result<(), Box<dyn Error>> {
-        self.copy(cluster, &mut output).await.and(output.finish())
-    }
-
-    async fn copy(&self, cluster: &Cluster, output: &mut Output) -> Result<(), Box<dyn Error>> {
         let (task, file) = (self.task, self.name);
         let previous = format!("{file}.1");
         let previous_size = async || match self.is_rotated {
@@ -74,7 +67,7 @@ impl SandboxFile<'_> {
                 }
                 let all: Vec<_> = text.split_inclusive('\n').collect();
                 let last = all.get(all.len().saturating_sub(lines)..);
-                output.write(&last.unwrap_or_default().concat())?;
+                output.write(last.unwrap_or_default().concat().as_bytes(), None)?;
                 Ok::<_, Box<dyn Error>>(position)
             };
             match start.await {
@@ -154,7 +147,7 @@ async fn print_rest(
     loop {
         let offset = i64::try_from(*position)?;
         let part = cluster.read_sandbox(task, file, offset).await?;
-        output.write(&part.data)?;
+        output.write(part.data.as_bytes(), None)?;
         if part.end() <= *position {
             return Ok(part.end());
         }

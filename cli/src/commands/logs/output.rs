@@ -3,6 +3,9 @@
 use std::error::Error;
 use std::io::{self, Write as _};
 
+use extensions::output::Stream;
+use time::UtcDateTime;
+
 /// Length from which an unfinished line is printed anyway.
 const MAX_LINE_BYTES: usize = 64 << 10;
 
@@ -11,65 +14,95 @@ const MAX_LINE_BYTES: usize = 64 << 10;
 #[error("the output is closed")]
 pub(super) struct Closed;
 
-/// A stream of this program.
-#[derive(Debug, Clone, Copy)]
-pub(super) enum Stream {
-    Stdout,
-    Stderr,
-}
-
 /// The destination of one file of one task.
 pub(super) struct Output {
+    /// The stream of this program.
     stream: Stream,
-    /// Precedes each line. `None` passes the output on unchanged.
+    /// The task's name, which precedes each line.
     mark: Option<String>,
-    unfinished: String,
+    shows_times: bool,
+    /// The beginning of a line that gets a mark or a time, with the time of its first byte.
+    unfinished: (Vec<u8>, Option<u64>),
 }
 
 impl Output {
-    pub(super) const fn new(stream: Stream, mark: Option<String>) -> Self {
+    pub(super) const fn new(stream: Stream, mark: Option<String>, shows_times: bool) -> Self {
         Self {
             stream,
             mark,
-            unfinished: String::new(),
+            shows_times,
+            unfinished: (Vec::new(), None),
         }
     }
 
-    pub(super) fn write(&mut self, text: &str) -> Result<(), Box<dyn Error>> {
-        if self.mark.is_none() {
-            return self.print(text);
+    /// Prints bytes that were written at one time, in microseconds since 1970.
+    pub(super) fn write(&mut self, data: &[u8], micros: Option<u64>) -> Result<(), Box<dyn Error>> {
+        if self.mark.is_none() && !self.shows_times {
+            return self.print(data);
         }
-        self.unfinished.push_str(text);
-        match self.unfinished.rfind('\n') {
-            Some(end) => self.print_up_to(end + 1),
-            None if self.unfinished.len() >= MAX_LINE_BYTES => self.finish(),
-            None => Ok(()),
+        let mut lines = Vec::new();
+        for part in data.split_inclusive(|byte| *byte == b'\n') {
+            let (line, started) = &mut self.unfinished;
+            if line.is_empty() {
+                *started = micros;
+            }
+            line.extend(part);
+            if line.ends_with(b"\n") || line.len() >= MAX_LINE_BYTES {
+                lines.extend(self.take_line());
+            }
         }
+        self.print(&lines)
     }
 
     /// Prints an unfinished line.
     pub(super) fn finish(&mut self) -> Result<(), Box<dyn Error>> {
-        self.print_up_to(self.unfinished.len())
+        let line = self.take_line();
+        self.print(&line)
     }
 
-    fn print_up_to(&mut self, end: usize) -> Result<(), Box<dyn Error>> {
-        let mark = self.mark.as_deref().unwrap_or_default();
-        let text = String::from_iter(self.unfinished.drain(..end));
-        let lines = text.lines().map(|line| format!("{mark} | {line}\n"));
-        self.print(&String::from_iter(lines))
+    fn take_line(&mut self) -> Vec<u8> {
+        let (line, micros) = std::mem::take(&mut self.unfinished);
+        if line.is_empty() {
+            return line;
+        }
+        let mut prefix = self
+            .mark
+            .as_ref()
+            .map(|mark| format!("{mark} | "))
+            .unwrap_or_default();
+        if self.shows_times {
+            prefix += micros.and_then(timestamp).as_deref().unwrap_or("-");
+            prefix.push(' ');
+        }
+        [
+            prefix.as_bytes(),
+            line.strip_suffix(b"\n").unwrap_or(&line),
+            b"\n",
+        ]
+        .concat()
     }
 
-    fn print(&self, text: &str) -> Result<(), Box<dyn Error>> {
+    fn print(&self, data: &[u8]) -> Result<(), Box<dyn Error>> {
         let result = match self.stream {
             Stream::Stdout => {
                 let mut stdout = io::stdout().lock();
-                (stdout.write_all(text.as_bytes())).and_then(|()| stdout.flush())
+                stdout.write_all(data).and_then(|()| stdout.flush())
             }
-            Stream::Stderr => io::stderr().write_all(text.as_bytes()),
+            Stream::Stderr => io::stderr().write_all(data),
         };
         result.map_err(|error| match error.kind() {
             io::ErrorKind::BrokenPipe => Closed.into(),
             _ => error.into(),
         })
     }
+}
+
+/// Formats a time as RFC 3339, in UTC.
+fn timestamp(micros: u64) -> Option<String> {
+    let time = UtcDateTime::from_unix_timestamp_nanos(i128::from(micros) * 1000).ok()?;
+    let (hour, minute, second, fraction) = time.as_hms_micro();
+    Some(format!(
+        "{}T{hour:02}:{minute:02}:{second:02}.{fraction:06}Z",
+        time.date()
+    ))
 }

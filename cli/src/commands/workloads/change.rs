@@ -76,6 +76,9 @@ pub(crate) struct Remove {
     /// The service, job, detached batch or group.
     #[arg(value_parser = whole)]
     pub(super) name: Name,
+    /// More of these.
+    #[arg(value_name = "MORE", value_parser = whole)]
+    pub(super) more: Vec<Name>,
     /// Confirms that the data in its persistent volumes is destroyed.
     #[arg(long)]
     destroy_volumes: bool,

@@ -8,7 +8,7 @@ use http::Method;
 use model::release::{RELEASE, sort_key};
 use scheduler_formats::Definitions;
 use scheduler_formats::status::{Receipt, Status};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::compose::{ComposeArguments, Group};
 use super::disk::Disk;
@@ -17,7 +17,7 @@ use super::rollout::Watch;
 use super::sources::{SourceArguments, Sources, refuse};
 use crate::commands::own_team;
 use crate::output::status::headline;
-use crate::output::{note, print_hint, print_text};
+use crate::output::{keep_output_for_json, note, print_hint, print_pretty, print_text};
 use crate::release;
 use crate::scheduler::{Scheduler, SchedulerError, Workloads as _, owners, teams};
 
@@ -34,6 +34,9 @@ pub(crate) struct Deploy {
     /// Applies a mounted folder's changes even if that removes files in its volume, or replaces those that a program has changed.
     #[arg(long)]
     replace_files: bool,
+    /// Prints the changes and the resulting state as JSON, and the progress as standard error.
+    #[arg(long, conflicts_with = "print")]
+    json: bool,
     #[command(flatten)]
     watch: Watch,
     #[command(flatten)]
@@ -42,6 +45,9 @@ pub(crate) struct Deploy {
 
 impl Deploy {
     pub(super) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+        if self.json {
+            keep_output_for_json();
+        }
         let disk = Disk::default();
         if self.sources.are_compose(&disk).map_err(|it| refuse([it]))? {
             return self.run_compose(cluster, &disk).await;
@@ -175,7 +181,7 @@ impl Deploy {
         Err(refuse(cause.into_iter().chain(lines)).into())
     }
 
-    /// Prints the accepted changes, and follows their deployment.
+    /// Follows an accepted deployment. With `--json`, prints its result, also if it fails.
     async fn follow(
         &self,
         scheduler: &Scheduler<'_>,
@@ -183,21 +189,49 @@ impl Deploy {
         found: &Definitions,
         receipt: Receipt,
     ) -> Result<(), Box<dyn Error>> {
+        let result = self.report(scheduler, sources, found, &receipt).await;
+        if self.json {
+            let mut workloads: Vec<Status> = scheduler.get("workloads").await?;
+            workloads.retain(|status| {
+                found
+                    .workloads
+                    .iter()
+                    .any(|own| own.name.as_str() == status.name)
+            });
+            let warnings = receipt
+                .warnings
+                .iter()
+                .map(|(path, text)| sources.describe(path, text));
+            print_pretty(&json!({
+                "dry_run": self.dry_run,
+                "changes": sources.word_changes(&receipt),
+                "warnings": warnings.collect::<Vec<_>>(),
+                "error": result.as_ref().err().map(ToString::to_string),
+                "workloads": workloads,
+            }))?;
+        }
+        result
+    }
+
+    /// Prints the accepted changes, and the progress of their deployment.
+    async fn report(
+        &self,
+        scheduler: &Scheduler<'_>,
+        sources: &Sources,
+        found: &Definitions,
+        receipt: &Receipt,
+    ) -> Result<(), Box<dyn Error>> {
         if let Some(first) = found.workloads.first() {
             teams::warn(scheduler, Some(first.name.top_group())).await;
         }
         for (path, text) in &receipt.warnings {
             note(&format!("warning: {}", sources.describe(path, text)));
         }
-        for line in sources
-            .summary
-            .iter()
-            .chain(&sources.word_changes(&receipt))
-        {
+        for line in sources.summary.iter().chain(&sources.word_changes(receipt)) {
             print_text(&format!("{line}\n"))?;
         }
         if self.dry_run {
-            left_files::preview(scheduler, found, &receipt, &sources.archives).await?;
+            left_files::preview(scheduler, found, receipt, &sources.archives).await?;
             return print_text("That was a dry run: nothing was changed.\n");
         }
         let has_waited = receipt.deployment.is_some() && !self.watch.no_wait;
@@ -207,7 +241,7 @@ impl Deploy {
             .await;
         let mut applied = Ok(());
         if has_waited {
-            applied = left_files::report(scheduler.cluster, found, &receipt).await;
+            applied = left_files::report(scheduler.cluster, found, receipt).await;
         }
         followed?;
         self.conclude(scheduler, found, has_waited).await?;

@@ -23,14 +23,17 @@ mod versions;
 mod words;
 
 use std::error::Error;
+use std::slice::from_ref;
 
 use clap::Subcommand;
 use client::cluster::Cluster;
 use scheduler_core::Name;
 
-use super::own_team::Relative;
+use super::own_team::{self, Relative};
 use crate::batches::precedence::find_to_change;
-use crate::scheduler::{Scheduler, owners};
+use crate::meaning::other_work;
+use crate::output::note;
+use crate::scheduler::{Scheduler, SchedulerError, owners};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
@@ -58,7 +61,7 @@ pub(super) enum Command {
     Promote(change::Promote),
     /// Returns a service, job or group to an earlier version.
     Rollback(change::Rollback),
-    /// Removes a service, job, batch or group, and kills its tasks.
+    /// Removes services, jobs, batches or groups, and kills their tasks.
     Remove(change::Remove),
     /// Replaces instances whose agents are away. Deletes no data.
     Abandon(change::Abandon),
@@ -94,7 +97,7 @@ impl Command {
     }
 
     /// Returns the name that the user has given.
-    pub(super) fn name_mut(&mut self) -> Option<&mut dyn Relative> {
+    fn name_mut(&mut self) -> Option<&mut dyn Relative> {
         Some(match self {
             Self::Status(command) => command.name_mut()?,
             Self::Show(command) => &mut command.name,
@@ -113,7 +116,49 @@ impl Command {
         })
     }
 
-    pub(super) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+    /// Runs the command for each of its names. One that fails doesn't stop the others.
+    pub(super) async fn run(mut self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+        let names = match &self {
+            Self::Remove(command) if !command.more.is_empty() => {
+                [from_ref(&command.name), &command.more].concat()
+            }
+            _ => return self.run_once(cluster).await,
+        };
+        let mut failures = 0;
+        for name in &names {
+            if let Self::Remove(command) = &mut self {
+                command.name.clone_from(name);
+            }
+            if let Err(error) = self.run_once(cluster).await {
+                note(&error.to_string());
+                failures += 1;
+            }
+        }
+        match failures {
+            0 => Ok(()),
+            _ => Err(format!("{failures} of {} could not be removed.", names.len()).into()),
+        }
+    }
+
+    /// Runs the command. If the scheduler doesn't know the name, says what else it is.
+    async fn run_once(&mut self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+        if let Some(name) = self.name_mut() {
+            own_team::resolve(cluster, name).await;
+        }
+        let Err(error) = self.dispatch(cluster).await else {
+            return Ok(());
+        };
+        if let Some(SchedulerError::Refused { status: 404, .. } | SchedulerError::Missing) =
+            error.downcast_ref()
+            && let Some((name, _)) = self.subject()
+            && let Some(advice) = other_work(cluster, name.as_str()).await
+        {
+            return Err(advice.into());
+        }
+        Err(error)
+    }
+
+    async fn dispatch(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
         if let Self::Remove(command) = self
             && let Some(batch) = find_to_change(cluster, &command.name).await?
         {

@@ -272,7 +272,11 @@ impl Show {
         }
         // With the scheduler's URL, this command needs no master.
         let mut batches = batches::list(&cluster.frameworks().await.unwrap_or_default(), &all);
-        batches.retain(|it| it.job.is_some() || (self.subject.is_none() && !it.is_over()));
+        let is_within = |name: &str| {
+            self.name()
+                .is_none_or(|group| name.parse().is_ok_and(|name: Name| name.is_within(group)))
+        };
+        batches.retain(|batch| batch.job.is_some() || (is_within(&batch.name) && !batch.is_over()));
         let others = all.into_iter().filter(|it| it.batch.is_none());
         let mut rows: Vec<_> = others.map(row).collect();
         let deadline = Instant::now() + LOG_TIMEOUT;

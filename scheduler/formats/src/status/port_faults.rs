@@ -48,7 +48,7 @@ pub(super) fn is_unanswered(workload: &Workload, instance: &Instance) -> bool {
 pub(super) fn summary(fault: &PortFault) -> String {
     match fault {
         PortFault::Taken { port, reason } => format!("port {port} is not published: {reason}"),
-        PortFault::ProxyMissing(host) => format!("the scheduler has no proxy on {host}"),
+        PortFault::ProxyMissing(host) => format!("its ports are not published on {host} yet"),
         PortFault::ProxySilent(host) => {
             format!("the proxy on {host} doesn't answer, and may be out of date")
         }
@@ -85,7 +85,9 @@ pub(super) fn advice(fault: &PortFault) -> String {
         ),
         PortFault::Taken { port, .. } => format!("Free port {port}, or choose another number."),
         PortFault::ProxyMissing(host) => {
-            format!("`mesos why mesos-proxy` says why there is none on {host}.")
+            format!(
+                "The service `mesos-proxy` publishes them. If this lasts, `mesos why mesos-proxy` says why it doesn't run on {host}."
+            )
         }
         PortFault::ProxySilent(host) => format!(
             "The scheduler must reach the proxy on {host}. `mesos addresses mesos-proxy --all` lists its port."

@@ -1,5 +1,6 @@
 //! The reasons for which a service or job waits. A summary has room for only one of them.
 
+use model::claims::ClaimState;
 use scheduler_core::spec::{Job, Service, Task, Trigger};
 use scheduler_core::state::{
     Goal, Instance, Obstacle, Outcome, Phase, Revision, Shortage, Stage, State, Waiting, Workload,
@@ -101,8 +102,7 @@ pub(super) fn all(workload: &Workload, later: &[&Name], now: Timestamp) -> Vec<S
             "Its instances keep ending, so its `backoff` delays the next one for {}.",
             rough(delay.until.since(now))
         ));
-    }
-    if let Some(waiting) = &workload.waiting {
+    } else if let Some(waiting) = &workload.waiting {
         reasons.extend(launches(waiting, demand(workload, now).is_some(), now));
         reasons.extend(
             waiting
@@ -111,11 +111,12 @@ pub(super) fn all(workload: &Workload, later: &[&Name], now: Timestamp) -> Vec<S
                 .map(|it| format!("Not all agents can run it, since {it}.")),
         );
         let waited = rough(now.since(waiting.since));
+        let claim = waiting
+            .claim
+            .iter()
+            .filter(|claim| claim.state != ClaimState::Ready);
         reasons.extend(
-            waiting
-                .claim
-                .iter()
-                .map(|it| format!("It has claimed room for {waited}: {}.", it.message)),
+            claim.map(|claim| format!("It has claimed room for {waited}: {}.", claim.message)),
         );
     }
     if workload.stage == Stage::Done && workload.deployment.is_some() {

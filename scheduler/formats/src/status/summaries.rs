@@ -432,6 +432,9 @@ pub(super) fn waiting_summary(
     if let Some(reason) = never_fits(waiting, now) {
         return Some(format!("can't fit: {reason}"));
     }
+    if workload.delay.is_some_and(|delay| delay.until > now) {
+        return None;
+    }
     let is_held =
         |it: &&ClaimStatus| matches!(it.state, ClaimState::Clearing | ClaimState::Waiting);
     if let Some(claim) = waiting.claim.as_ref().filter(is_held) {
@@ -445,7 +448,11 @@ pub(super) fn waiting_summary(
         let count = waiting.count;
         let guess =
             "the cluster is full, other frameworks hold its offers, or the role's quota is used up";
-        let cause = waiting.claim.as_ref().map_or(guess, |it| &it.message);
+        let cause = match &waiting.claim {
+            Some(claim) if claim.state == ClaimState::Ready => return None,
+            Some(claim) => &claim.message,
+            None => guess,
+        };
         return (now.since(since) >= OFFER_DELAY)
             .then(|| format!("{count} waiting for offers: {cause}"));
     };
