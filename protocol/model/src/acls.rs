@@ -282,18 +282,30 @@ impl fmt::Display for Unauthorized {
             Some(principal) => write!(f, "Principal '{principal}' is not authorized: ")?,
             None => f.write_str("A client without principal is not authorized: ")?,
         }
+        let port = (self.object.as_deref()).and_then(|object| object.strip_prefix(PORT_PREFIX));
+        match (port, self.action) {
+            (Some(port), Action::DeployPrivileged) if self.teams.is_some() => {
+                write!(f, "the team may not publish port {port}")?;
+            }
+            _ => self.write_rule(f)?,
+        }
+        if f.alternate() {
+            f.write_str(&self.advice())?;
+        }
+        Ok(())
+    }
+}
+
+impl Unauthorized {
+    fn write_rule(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.rule {
             Some(0) => write!(f, "a team's rule of '{}' refuses ", self.action)?,
             Some(rule) => write!(f, "rule {rule} of '{}' refuses ", self.action)?,
             None => write!(f, "no rule of '{}' allows ", self.action)?,
         }
         match &self.object {
-            Some(object) => write!(f, "{} '{object}'", self.action.objects())?,
-            None => f.write_str("it")?,
-        }
-        match f.alternate() {
-            true => f.write_str(&self.advice()),
-            false => Ok(()),
+            Some(object) => write!(f, "{} '{object}'", self.action.objects()),
+            None => f.write_str("it"),
         }
     }
 }

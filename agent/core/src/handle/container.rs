@@ -91,6 +91,7 @@ impl Agent {
             return;
         };
         if let Some(executor) = self.executor_mut(&framework_id, &executor_id) {
+            executor.explain_by_task(&mut termination);
             executor.explain_by_quota(&mut termination);
             executor.limitation = Some(Arc::new(termination));
         }

@@ -13,7 +13,7 @@ use model::teams::{self, MEMORY_QUOTA_LABEL};
 use crate::agent::Agent;
 use crate::effect::Effect;
 use crate::input::Termination;
-use crate::limits::TEAM_MEMORY_INTERVAL;
+use crate::limits::{COMMAND_EXECUTOR_MILLIMEM, TEAM_MEMORY_INTERVAL};
 use crate::state::{Executor, ExecutorPhase, PendingTermination};
 use crate::timer::Timer;
 use crate::turn::Turn;
@@ -50,6 +50,28 @@ impl Executor {
     fn memory_quota(&self) -> Option<f64> {
         let quotas = self.launched.values().filter_map(|it| memory_quota(it));
         quotas.reduce(f64::max)
+    }
+
+    /// Words a kill at the memory limit of a command executor by the task's figure. Users don't know of the executor's part.
+    pub(crate) fn explain_by_task(&self, termination: &mut Termination) {
+        let megabytes = |resources: &[v1::Resource]| {
+            let memory = resources.iter().filter(|resource| resource.name == "mem");
+            memory
+                .filter_map(|resource| Some(resource.scalar?.value))
+                .sum::<f64>()
+        };
+        let Some(task) = self.launched.values().next().filter(|_| self.generated) else {
+            return;
+        };
+        let own = (task.limits.get("mem"))
+            .map_or_else(|| megabytes(&task.resources), |limit| limit.value);
+        let of_container = own + COMMAND_EXECUTOR_MILLIMEM as f64 / 1000.0;
+        // Any other amount is what it used when the host ran out of memory.
+        if (megabytes(&termination.limited_resources) - of_container).abs() < 1.0 {
+            termination.message = Some(format!(
+                "Memory limit exceeded: the task needs more than its {own} MB"
+            ));
+        }
     }
 
     /// Names the team's quota in the message of a kill by the kernel, if that was the container's limit.
