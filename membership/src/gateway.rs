@@ -17,12 +17,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use client::gateway::DAEMON_PREFIX;
 use client::http_client::Authorization;
-use client::http_client::fetch::FetchError;
 use client::settings::MASTER_PORT;
 use daemon::{CertificateRole, SharedSnapshot};
-use http::StatusCode;
-use http::header::{CONTENT_TYPE, LOCATION};
-use http_body_util::{BodyExt as _, Limited};
+use http::header::LOCATION;
+use http::{HeaderMap, StatusCode};
 use membership_core::server::Snapshot;
 use runtime::Node;
 use runtime::http::{Help, Published, Request, Responder, Response};
@@ -48,10 +46,8 @@ pub const SCHEDULER_PATH: &str = "/services";
 
 /// Maximum number of requests and streams at the same time.
 const MAX_REQUESTS: usize = 2048;
-/// The same for one login. `mesos logs` reads two files of up to 100 instances.
+/// The same for one login. `mesos logs` reads up to two files of 100 instances.
 const MAX_REQUESTS_PER_LOGIN: usize = 256;
-/// Maximum size of a page.
-const MAX_PAGE_BYTES: usize = 16 << 20;
 
 struct Gateway {
     /// A client that accepts only the certificates of servers and agents.
@@ -152,8 +148,9 @@ impl Gateway {
             None => self.ask_leader(&daemons, &request).await,
         };
         match result {
-            Ok(upstream) if named.is_none() && has_links(&upstream) => {
-                responder.answer(daemons.localize(upstream).await)
+            Ok(mut upstream) if named.is_none() => {
+                daemons.localize(upstream.headers_mut());
+                relay::respond(upstream, responder).await;
             }
             Ok(upstream) => relay::respond(upstream, responder).await,
             Err(response) => responder.answer(response),
@@ -252,13 +249,6 @@ fn redirect(response: &Upstream) -> Option<Ipv4Addr> {
     address.split(':').next()?.parse().ok()
 }
 
-/// Returns whether a response is a page or a redirect.
-fn has_links(response: &Upstream) -> bool {
-    let media_type = response.headers().get(CONTENT_TYPE);
-    response.status().is_redirection()
-        || media_type.is_some_and(|it| it.as_bytes().starts_with(b"text/html"))
-}
-
 // === impl Daemons ===
 
 impl Daemons<'_> {
@@ -295,41 +285,15 @@ impl Daemons<'_> {
         is_known.then_some(address)
     }
 
-    /// Makes the links between the master's pages and the scheduler's lead through the gateway. All others are relative.
-    async fn localize(&self, upstream: Upstream) -> Response {
-        let (head, body) = upstream.into_parts();
-        let page = match Limited::new(body, MAX_PAGE_BYTES).collect().await {
-            Ok(body) => String::from_utf8_lossy(&body.to_bytes()).into_owned(),
-            Err(error) => {
-                return relay::failure(&FetchError::Failed(format!(
-                    "can't read the page: {error}"
-                )));
-            }
-        };
-        let mut headers = relay::headers(&head.headers);
-        for (_, location) in headers.iter_mut().filter(|it| it.0 == "Location") {
-            *location = self.replace_urls(location.replace("https://", "//"), "", "//");
-        }
-        // Pages escape the quotes in users' text, so this finds only attributes.
-        let page = self.replace_urls(page, "=\"", "https://");
-        Response {
-            status: head.status.as_u16(),
-            headers,
-            ..Response::html(page)
-        }
-    }
-
-    /// Replaces each URL of a master or scheduler that follows `before` by the gateway's path.
-    fn replace_urls(&self, mut text: String, before: &str, scheme: &str) -> String {
-        for server in self.roster.servers() {
-            for (path, port) in self.leaders() {
-                text = text.replace(
-                    &format!("{before}{scheme}{server}:{port}"),
-                    &format!("{before}{path}"),
-                );
-            }
-        }
-        text
+    /// Makes a redirect between the master's pages and the scheduler's lead through the gateway. All links are relative.
+    fn localize(&self, headers: &mut HeaderMap) -> Option<()> {
+        let (_, url) = headers.get(LOCATION)?.to_str().ok()?.split_once("//")?;
+        let (address, target) = url.split_at(url.find('/').unwrap_or(url.len()));
+        let port = self.find(address)?.port();
+        let (path, _) = self.leaders().into_iter().find(|(_, own)| *own == port)?;
+        headers
+            .insert(LOCATION, format!("{path}{target}").parse().ok()?)
+            .map(drop)
     }
 }
 

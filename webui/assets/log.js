@@ -4,7 +4,8 @@ import { follow } from "./output.js";
 const section = /** @type {HTMLElement} */ (document.getElementById("follower"));
 
 follow(section, () => {
-  const { address, failed } = document.getElementById("log")?.dataset ?? {};
+  const { address, failed, sources } = document.getElementById("log")?.dataset ?? {};
   section.hidden = !address;
-  return address ? { address, hasFailed: failed === "true" } : undefined;
+  if (!address) return undefined;
+  return { address, hasFailed: failed === "true", sources: sources ? JSON.parse(sources) : [{ name: "", address }] };
 });

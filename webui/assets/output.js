@@ -1,5 +1,6 @@
-// Follows the standard output or the standard error of a task.
+// Follows the standard output or the standard error of a task, or both streams of several.
 import { Terminal } from "./ansi.js";
+import { MergedLog } from "./merged.js";
 
 const INTERVAL_MS = 1000;
 /** Maximum number of bytes that are read of what was written before. */
@@ -18,15 +19,18 @@ export async function ask(url) {
 /**
  * Keeps the tabs and the terminal in a section up to date.
  * @param {HTMLElement} section
- * @param {() => {address: string, hasFailed: boolean} | undefined} findTask Returns the task to show. The name of
- *   a file completes its address.
+ * @param {() => {address: string, hasFailed: boolean, sources?: import("./merged.js").Source[]} | undefined} findTask
+ *   Returns the task to show. The name of a file completes its address. The tab "merged" shows its sources.
  */
 export function follow(section, findTask) {
   const output = new Terminal(/** @type {HTMLElement} */ (section.querySelector(".terminal")));
   const tabs = [...section.querySelectorAll("button")].filter((it) => it.dataset.file);
   /** @type {string | undefined} The file whose tab the user has clicked. */
   let chosen;
-  /** @type {{url: string, position?: number, isBusy?: boolean}} */
+  const search = section.querySelector("input");
+  /** Whether the last read of the sources has failed before any output, as it does with agents before 1.15. */
+  let lacksTimes = false;
+  /** @type {{url: string, position?: number, isBusy?: boolean, merged?: MergedLog}} */
   let shown = { url: "" };
 
   /**
@@ -64,9 +68,30 @@ export function follow(section, findTask) {
     return names[0];
   }
 
+  /** @param {import("./merged.js").Source[]} sources */
+  async function renewMerged(sources) {
+    if (!shown.merged) {
+      const view = { url: "" };
+      // A read may return after another tab was chosen.
+      const write = (/** @type {string} */ text) => view === shown && output.write(text);
+      shown = Object.assign(view, { merged: new MergedLog({ write, clear: () => output.clear() }) });
+      shown.merged?.search(search?.value ?? "");
+      for (const tab of tabs) tab.classList.toggle("chosen", tab.dataset.file === "merged");
+    }
+    const view = shown;
+    if (view.isBusy) return;
+    view.isBusy = true;
+    if (await view.merged?.read(sources, ask)) view.position = 0;
+    lacksTimes = view.position === undefined;
+    view.isBusy = false;
+  }
+
   async function renew() {
     const task = findTask();
     if (!task || document.hidden) return;
+    // A task that has only just started gets another try.
+    const mayMerge = !lacksTimes || !shown.position && !shown.merged;
+    if (task.sources && (chosen ? chosen === "merged" : mayMerge)) return renewMerged(task.sources);
     const name = chosen ?? (await likelyFile(task));
     // The user may have chosen something else meanwhile.
     if (findTask()?.address !== task.address || (chosen ?? name) !== name) return;
@@ -92,6 +117,11 @@ export function follow(section, findTask) {
       renew();
     });
   }
+  search?.addEventListener("input", () => {
+    chosen = "merged";
+    shown.merged?.search(search.value);
+    renew();
+  });
   renew();
   setInterval(renew, INTERVAL_MS);
 }

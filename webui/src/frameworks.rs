@@ -8,6 +8,7 @@ use model::batch::Progress;
 use crate::FrameworkView;
 use crate::cell::Cell;
 use crate::format::{amount, megabytes};
+use crate::links::TO_SCHEDULER;
 use crate::pages::since;
 use crate::table::{Column, Frame, Key, Listing, Query, Table, any_contains};
 use crate::tasks::or_id;
@@ -87,6 +88,15 @@ impl FrameworkRow {
             .as_deref()
             .filter(|url| url.starts_with("http://") || url.starts_with("https://"))
     }
+
+    /// Returns the address of its page: its URL, or the master's redirect to a scheduler. `root` is the master's.
+    pub fn href(&self, root: &str) -> Option<String> {
+        let redirect = self
+            .url
+            .as_ref()
+            .filter(|url| url.starts_with(TO_SCHEDULER));
+        (redirect.map(|path| format!("{root}{path}"))).or_else(|| self.link().map(str::to_owned))
+    }
 }
 
 /// Returns the part of a table of frameworks that a query asks for.
@@ -108,10 +118,10 @@ pub fn scheduler_table(
     listing.noun = "schedulers";
     if let Some(name) = listing.columns.first_mut() {
         name.title = "Scheduler";
-        name.cell = |it, _| {
+        name.cell = |it, frame| {
             Cell::link(
                 or_id(&it.row.name, &it.row.id),
-                it.row.link().map(str::to_owned),
+                it.row.href(frame.root.unwrap_or_default()),
             )
         };
     }
@@ -138,7 +148,7 @@ fn columns() -> Vec<Column<ListedFramework>> {
             key: |it| Key::Text(&it.row.name),
             cell: |it, frame| Cell {
                 tooltip: it.row.id.clone(),
-                external: it.row.link().map(str::to_owned),
+                external: it.row.href(frame.root.unwrap_or_default()),
                 ..Cell::link(
                     or_id(&it.row.name, &it.row.id),
                     frame.link("framework", &[&it.row.id]),

@@ -11,6 +11,7 @@ mod frameworks;
 mod graphs;
 pub mod links;
 mod maintenance;
+mod manual;
 mod pages;
 mod roles;
 mod services;
@@ -28,6 +29,7 @@ pub use frameworks::{
 };
 pub use graphs::Graphs;
 pub use maintenance::{AgentRow, MachineRow, MaintenancePage};
+pub use manual::ManualView;
 pub use pages::{
     AgentView, ClusterView, FrameworkView, HistoryEntry, ListView, MachineView, ResourceRow,
     TaskView, Tasks, UnknownView, render,
@@ -51,6 +53,7 @@ pub fn asset(name: &str) -> Option<(&'static str, &'static [u8])> {
         "explain.js" => (SCRIPT, include_bytes!("../assets/explain.js")),
         "live.js" => (SCRIPT, include_bytes!("../assets/live.js")),
         "log.js" => (SCRIPT, include_bytes!("../assets/log.js")),
+        "merged.js" => (SCRIPT, include_bytes!("../assets/merged.js")),
         "output.js" => (SCRIPT, include_bytes!("../assets/output.js")),
         "sandbox.js" => (SCRIPT, include_bytes!("../assets/sandbox.js")),
         "shell.js" => (SCRIPT, include_bytes!("../assets/shell.js")),

@@ -2,6 +2,34 @@
 
 use runtime_core::percent;
 
+/// The master's route that redirects to a scheduler's pages. With it and [`TO_MASTER`], all links are relative, and a
+/// proxy has to change only the header `Location`.
+pub const TO_SCHEDULER: &str = "ui/scheduler";
+
+/// The scheduler's route that redirects to the master's pages.
+pub const TO_MASTER: &str = "cluster";
+
+/// Returns the path that leads to the `/` of the scheduler with this framework ID, relative to the master's `/`.
+pub fn scheduler_path(framework_id: &str) -> String {
+    format!("{TO_SCHEDULER}/{}/", percent::encode(framework_id))
+}
+
+/// Returns where a redirect leads: to a path below another daemon's `url`, with the query of the request's `target`.
+/// Returns `None` if a header can't hold that.
+pub fn location(url: &str, path: &str, target: &str) -> Option<String> {
+    let query = target.find('?').and_then(|start| target.get(start..));
+    let location = format!(
+        "{}/{}{}",
+        url.trim_end_matches('/'),
+        encode_path(path),
+        query.unwrap_or_default()
+    );
+    location
+        .bytes()
+        .all(|byte| byte.is_ascii_graphic())
+        .then_some(location)
+}
+
 /// Returns the address of a daemon's `/` as seen from the page at `target`. `prefix` is the header
 /// `X-Forwarded-Prefix`.
 pub fn root(target: &str, prefix: Option<&str>) -> String {

@@ -166,8 +166,14 @@ pub struct AgentView {
 
 impl AgentView {
     /// Returns the URL of the scheduler that a drain begins with.
-    fn scheduler_url(&self) -> Option<&str> {
-        Some(self.scheduler.as_ref()?.link()?.trim_end_matches('/'))
+    fn scheduler_url(&self) -> Option<String> {
+        Some(
+            self.scheduler
+                .as_ref()?
+                .href(&self.root)?
+                .trim_end_matches('/')
+                .to_owned(),
+        )
     }
 
     /// Returns an operator's call for this agent, such as `drain_agent`.

@@ -9,6 +9,15 @@ use crate::links::workload_path;
 use crate::pages::since;
 use crate::{Table, TaskView};
 
+/// The path and title of each of the scheduler's lists.
+pub(crate) const WORK_LISTS: &[(&str, &str)] = &[
+    ("services", "Services"),
+    ("jobs", "Jobs"),
+    ("batches", "Batches"),
+    ("deployments", "Deployments"),
+    ("teams", "Teams"),
+];
+
 /// The master's page "Services", unless it leads to the only scheduler.
 #[derive(Debug, Clone, Template)]
 #[template(path = "schedulers.html")]
@@ -68,19 +77,4 @@ pub struct SchedulerView {
     pub master_url: Option<String>,
     /// Beginning of all links to the scheduler.
     pub root: String,
-}
-
-impl SchedulerView {
-    /// Returns the path and title of each list, and whether the page belongs to it.
-    fn lists(&self) -> [(&'static str, &'static str, bool); 6] {
-        [
-            ("", "Overview"),
-            ("services", "Services"),
-            ("jobs", "Jobs"),
-            ("batches", "Batches"),
-            ("deployments", "Deployments"),
-            ("teams", "Teams"),
-        ]
-        .map(|(path, title)| (path, title, path == self.list))
-    }
 }

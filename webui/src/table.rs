@@ -243,6 +243,13 @@ impl Table {
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
     }
+
+    /// Sets the numbers of the filters, for a table that was made of only some of the rows. `count` gets a filter's name.
+    pub fn set_counts(&mut self, count: impl Fn(&str) -> usize) {
+        for filter in self.filters.iter_mut().filter(|_| self.search.is_empty()) {
+            filter.count = count(&filter.name);
+        }
+    }
 }
 
 /// Writes the table as HTML, in which the texts of its cells are escaped.

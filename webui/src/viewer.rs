@@ -6,6 +6,8 @@ use std::sync::Arc;
 use askama::Template;
 use model::acls::{Acls, Action};
 
+use crate::links::scheduler_path;
+
 /// The key of the viewer among a template's values.
 const KEY: &str = "viewer";
 
@@ -14,6 +16,8 @@ const KEY: &str = "viewer";
 pub struct Viewer {
     pub(crate) login: Option<String>,
     acls: Arc<Acls>,
+    /// The framework ID of the only scheduler that she sees.
+    scheduler: Option<String>,
 }
 
 impl Viewer {
@@ -22,7 +26,22 @@ impl Viewer {
         Self {
             login: principal.map(str::to_owned),
             acls: Arc::clone(acls),
+            scheduler: None,
         }
+    }
+
+    /// Makes the menu of the master's pages begin with the lists of the scheduler that has this framework ID.
+    #[must_use]
+    pub fn with_scheduler(self, scheduler: Option<String>) -> Self {
+        Self { scheduler, ..self }
+    }
+
+    /// Returns the address of her scheduler's `/`, as seen from a page of the master.
+    pub(crate) fn work_root(&self, root: &str) -> Option<String> {
+        Some(format!(
+            "{root}{}",
+            scheduler_path(self.scheduler.as_ref()?)
+        ))
     }
 
     /// Returns the viewer that a template has found among its values.

@@ -3,6 +3,7 @@
 mod details;
 mod lists;
 mod maintenance;
+mod manual;
 pub(crate) mod masters;
 mod roles;
 mod services;
@@ -109,12 +110,43 @@ pub(crate) fn publish(
         });
         context.publish(path, page);
     }
+    type Serve = fn(&Site, &Request) -> Response;
+    let others: [(&str, &str, Serve); 3] = [
+        (
+            manual::PATH,
+            "`/manual/PAGE.md`: a page of the manual.",
+            |site, request| manual::page(request, &site.viewer(request)),
+        ),
+        (
+            links::TO_SCHEDULER,
+            "`/ui/scheduler/FRAMEWORK/PATH`: redirects to a page of a scheduler.",
+            services::lead_to_page,
+        ),
+        (
+            "ui/names",
+            "`?hosts=HOST,HOST`: the names of these machines, for a scheduler's pages.",
+            services::machine_names,
+        ),
+    ];
+    for (path, description, serve) in others {
+        let site = Arc::clone(&site);
+        let help = Help::new("A part of the web UI.", description);
+        context.publish(
+            path,
+            Endpoint::blocking(help, move |request| serve(&site, request)),
+        );
+    }
     masters::publish(context);
     let help = Help::new("Files that pages refer to.", "Style, scripts and icon.");
     context.publish("assets", Endpoint::new(help, asset).gives(Access::Open));
 }
 
 impl Site {
+    fn viewer(&self, request: &Request) -> Viewer {
+        let scheduler = services::only_scheduler(&super::visible(&self.published, request));
+        Viewer::new(request.principal(), &self.published.load().acls).with_scheduler(scheduler)
+    }
+
     async fn serve(
         self: Arc<Self>,
         kind: &'static str,
@@ -133,17 +165,12 @@ impl Site {
         {
             return responder.answer(redirect);
         }
-        let summaries = match kind.is_empty() && request.query("q").is_none_or(str::is_empty) {
-            true => {
-                summaries::all(
-                    &super::visible(&self.published, &request),
-                    &self.node,
-                    &request,
-                )
-                .await
-            }
-            false => Vec::new(),
-        };
+        let root = links::root(request.target(), request.header("x-forwarded-prefix"));
+        let mut summaries = Vec::new();
+        if kind.is_empty() {
+            let snapshot = super::visible(&self.published, &request);
+            summaries = summaries::all(&snapshot, &self.node, &request, &root).await;
+        }
         let reports = self.usage.reports(REPORTS_TIMEOUT).await;
         // The page decides whether the client may see the history.
         let mut history = None;
@@ -161,10 +188,10 @@ impl Site {
                 site: &self,
                 request: &request,
                 seen: Seen::new(&self.published, reports, &request),
-                viewer: Viewer::new(request.principal(), &self.published.load().acls),
+                viewer: self.viewer(&request),
                 history,
                 summaries,
-                root: links::root(request.target(), request.header("x-forwarded-prefix")),
+                root,
                 now: self.node.world().wall_time().as_secs_f64(),
             };
             let response = match render(&visit) {

@@ -164,12 +164,14 @@ pub(super) fn task(visit: &Visit<'_>) -> Option<String> {
         root: visit.root.clone(),
     };
     let owner = framework_row(&visit.seen.snapshot, task.framework);
-    let url = owner.link().filter(|_| is_scheduler(task.framework.info()));
+    let url = owner
+        .href(&visit.root)
+        .filter(|_| is_scheduler(task.framework.info()));
     Some(match instance.zip(url) {
         Some((instance, url)) => visit.viewer.render(&InstanceView {
             task: view,
             instance,
-            scheduler_url: url.to_owned(),
+            scheduler_url: url,
         }),
         None => visit.viewer.render(&view),
     })

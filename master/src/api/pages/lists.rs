@@ -7,7 +7,7 @@ use model::Resources;
 use model::batch::Progress;
 use webui::{
     ClusterView, FrameworkRow, FrontView, ListView, ListedFramework, PUBLIC_URL_LABEL, Query,
-    Table, Tasks, agent_table, facts, framework_table, task_table,
+    Table, Tasks, agent_table, facts, framework_table, is_scheduler, task_table,
 };
 
 use super::Visit;
@@ -140,9 +140,13 @@ pub(super) fn framework_row(snapshot: &Snapshot, framework: &Framework) -> Frame
     FrameworkRow {
         id: framework.id().to_string(),
         name: info.name.clone(),
-        url: (label(info, PUBLIC_URL_LABEL).or(info.webui_url.as_deref()))
-            .filter(|url| !url.is_empty())
-            .map(str::to_owned),
+        url: page_url(info).map(|url| {
+            if is_scheduler(info) {
+                webui::links::scheduler_path(framework.id().as_str())
+            } else {
+                url.to_owned()
+            }
+        }),
         user: info.user.clone(),
         roles: roles.join(", "),
         state: match (framework.is_connected(), framework.is_active()) {
@@ -156,6 +160,12 @@ pub(super) fn framework_row(snapshot: &Snapshot, framework: &Framework) -> Frame
         mem: framework.used().scalar("mem").to_f64(),
         registered: framework.registered().seconds(),
     }
+}
+
+/// Returns the address of a framework's pages, if it is HTTP or HTTPS. Other schemes could run scripts.
+pub(super) fn page_url(info: &FrameworkInfo) -> Option<&str> {
+    let url = label(info, PUBLIC_URL_LABEL).or(info.webui_url.as_deref());
+    url.filter(|url| url.starts_with("http://") || url.starts_with("https://"))
 }
 
 /// Returns the value of a framework's label.

@@ -15,6 +15,7 @@ use master_core::frameworks::Framework;
 use runtime::Node;
 use runtime::http::Request;
 use runtime::tls::Tls;
+use runtime_core::percent;
 use tokio::task::spawn_local;
 use webui::{SUMMARY_LABEL, Summary, SummaryView, is_scheduler};
 
@@ -29,17 +30,27 @@ const SCHEDULER_PATH: &str = "/summary";
 /// Maximum size of a summary.
 const MAX_SUMMARY_BYTES: usize = 256 << 10;
 
-pub(super) async fn all(snapshot: &Snapshot, node: &Node, request: &Request) -> Vec<SummaryView> {
+pub(super) async fn all(
+    snapshot: &Snapshot,
+    node: &Node,
+    request: &Request,
+    root: &str,
+) -> Vec<SummaryView> {
+    let search = request.query("q").filter(|text| !text.is_empty());
     let login = request
         .header("authorization")
         .and_then(|it| HeaderValue::from_str(it).ok());
     let frameworks = snapshot.frameworks.registered().values();
     let offered = frameworks.filter(|it| it.is_connected()).filter_map(|it| {
-        let (endpoint, row) = (endpoint(it)?, framework_row(snapshot, it));
-        let url = row.link()?.trim_end_matches('/').to_owned();
-        let login = login
-            .clone()
-            .filter(|_| is_scheduler(it.info()) && endpoint.path() == SCHEDULER_PATH);
+        let (mut endpoint, row) = (endpoint(it)?, framework_row(snapshot, it));
+        let url = row.href(root)?.trim_end_matches('/').to_owned();
+        let is_ours = is_scheduler(it.info()) && endpoint.path() == SCHEDULER_PATH;
+        if let Some(search) = search {
+            // Other frameworks' summaries can't be searched.
+            let path = format!("{SCHEDULER_PATH}?q={}", percent::encode(search));
+            endpoint = endpoint.redirected(&path).ok().filter(|_| is_ours)?;
+        }
+        let login = login.clone().filter(|_| is_ours);
         Some((
             row.name,
             url,

@@ -1,11 +1,14 @@
 //! The page of one detached batch.
 
+use std::time::Duration;
+
 use askama::Template;
 use runtime::http::Response;
-use scheduler_batch::api::{BatchStatus, CommandStatus, State};
+use scheduler_batch::api::{BatchStatus, CommandStatus, Counts, State};
+use scheduler_core::Timestamp;
 use webui::{Button, Cell, Column, Key, Listing, SchedulerView, Table, any_contains};
 
-use super::batches::{MAX_LISTED, link, urgency};
+use super::batches::{MAX_LISTED, STATES, link, urgency};
 use super::workloads::shorten;
 use super::{Visit, ago};
 
@@ -15,6 +18,8 @@ struct Page<'a> {
     it: &'a BatchStatus,
     facts: Vec<(&'static str, String)>,
     buttons: Vec<Button>,
+    /// The CSS class of each part of the bar of progress, with its length in percent.
+    bar: [(&'static str, usize); 4],
     commands: Table,
     /// The number of commands that are listed of each state, if some are left out.
     limit: Option<usize>,
@@ -34,6 +39,7 @@ pub(super) fn page(visit: &Visit<'_>, batch: &BatchStatus) -> Response {
         } else {
             Vec::new()
         },
+        bar: bar(batch.counts),
         commands: table(visit, batch),
         limit: (listed.len() < batch.counts.total()).then_some(MAX_LISTED),
         log: shown.map(|it| (it, address(it.number))),
@@ -44,10 +50,20 @@ pub(super) fn page(visit: &Visit<'_>, batch: &BatchStatus) -> Response {
     })
 }
 
+fn bar(counts: Counts) -> [(&'static str, usize); 4] {
+    let parts = [
+        ("done", counts.done),
+        ("failed", counts.failed + counts.lost),
+        ("old", counts.cancelled),
+        ("used", counts.running),
+    ];
+    parts.map(|(class, count)| (class, (100 * count).div_ceil(counts.total().max(1))))
+}
+
 fn facts(visit: &Visit<'_>, batch: &BatchStatus) -> Vec<(&'static str, String)> {
     let now = visit.call.now;
     let owner = batch.owner.as_ref().map(|it| format!(" by {it}"));
-    let left = |time: scheduler_core::Timestamp| webui::format::ago(time.since(now).as_secs_f64());
+    let left = |time: Timestamp| webui::format::ago(time.since(now).as_secs_f64());
     let results = if batch.is_collected {
         "collected"
     } else {
@@ -65,6 +81,10 @@ fn facts(visit: &Visit<'_>, batch: &BatchStatus) -> Vec<(&'static str, String)> 
             Some(ago(now, batch.created) + &owner.unwrap_or_default()),
         ),
         ("Ended", batch.ended.map(|it| ago(now, it))),
+        (
+            "Took",
+            (batch.ended).map(|ended| webui::format::ago(ended.since(batch.created).as_secs_f64())),
+        ),
         (
             "Results",
             batch
@@ -125,6 +145,17 @@ struct Row<'a> {
     /// The address of the batch's page.
     page: &'a str,
     machine: Option<&'a str>,
+    /// The duration of its running or last attempt.
+    seconds: Option<f64>,
+}
+
+fn seconds_of(command: &CommandStatus, now: Timestamp) -> Option<f64> {
+    let run = command.run.as_ref()?;
+    let took = match command.state {
+        State::Running => now.since(Timestamp(run.start_millis)),
+        _ => Duration::from_millis(run.millis),
+    };
+    Some(took.as_secs_f64())
 }
 
 fn table<'a>(visit: &'a Visit<'a>, batch: &BatchStatus) -> Table {
@@ -154,6 +185,18 @@ fn table<'a>(visit: &'a Visit<'a>, batch: &BatchStatus) -> Table {
             },
         },
         Column {
+            name: "took",
+            title: "Duration",
+            class: "n",
+            key: |row| Key::Number(row.seconds),
+            cell: |row, _| {
+                Cell::text(
+                    row.seconds
+                        .map_or_else(|| "–".to_owned(), webui::format::ago),
+                )
+            },
+        },
+        Column {
             name: "host",
             title: "Host",
             class: "extra",
@@ -180,6 +223,20 @@ fn table<'a>(visit: &'a Visit<'a>, batch: &BatchStatus) -> Table {
         it,
         page: &page,
         machine: it.host.as_deref().map(|host| visit.machine(host)),
+        seconds: seconds_of(it, visit.call.now),
     });
-    listing.table(rows, &visit.query(None), &visit.frame())
+    let mut table = listing.table(rows, &visit.query(None), &visit.frame());
+    let counts = batch.counts;
+    table.set_counts(
+        |filter| match STATES.into_iter().find(|state| state.word() == filter) {
+            Some(State::Done) => counts.done,
+            Some(State::Running) => counts.running,
+            Some(State::Waiting) => counts.waiting,
+            Some(State::Failed) => counts.failed,
+            Some(State::Cancelled) => counts.cancelled,
+            Some(State::Lost) => counts.lost,
+            None => counts.total(),
+        },
+    );
+    table
 }

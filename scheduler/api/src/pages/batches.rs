@@ -13,10 +13,10 @@ use crate::error::Error;
 use crate::submission::LeaderMailbox;
 
 /// Maximum number of commands in each state that the page of a batch lists.
-pub(super) const MAX_LISTED: usize = 50;
+pub(super) const MAX_LISTED: usize = 1000;
 
 /// The states of commands, in the order in which that page lists them.
-const STATES: [State; 6] = [
+pub(super) const STATES: [State; 6] = [
     State::Failed,
     State::Lost,
     State::Running,

@@ -1,6 +1,6 @@
 //! The tables of a workload's instances and of their volumes.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use model::usage::TaskUsage;
 use runtime_core::percent;
@@ -11,8 +11,8 @@ use webui::format::{bytes, cpus, megabytes};
 use webui::links::encode_path;
 use webui::{Button, Cell, Column, Key, Listing, Table, any_contains};
 
-use super::seconds;
 use super::workload::Subject;
+use super::{Visit, seconds};
 
 /// The states of instances, the most urgent first.
 const STATES: [&str; 9] = [
@@ -256,9 +256,8 @@ impl Volume<'_> {
     }
 }
 
-/// Returns the table of a service's volumes, if it has any.
-pub(super) fn volume_table(subject: &Subject<'_>) -> Option<Table> {
-    let (visit, volumes) = (subject.visit, &subject.status.volumes);
+/// Returns the table of the volumes of services and jobs, if they have any. One that they share is listed once.
+pub(super) fn volume_table(visit: &Visit<'_>, subjects: &[Subject<'_>]) -> Option<Table> {
     let listing: Listing<Volume<'_>> = Listing {
         noun: "volumes",
         columns: volume_columns(),
@@ -269,9 +268,19 @@ pub(super) fn volume_table(subject: &Subject<'_>) -> Option<Table> {
             any_contains(&[&it.instance(), &it.status.host, it.machine()], search)
         },
     };
-    let rows = volumes.iter().map(|status| Volume { subject, status });
+    let all = (subjects.iter()).flat_map(|subject| {
+        subject
+            .status
+            .volumes
+            .iter()
+            .map(move |status| Volume { subject, status })
+    });
+    let mut listed = HashSet::new();
+    let rows: Vec<_> = all
+        .filter(|volume| listed.insert(&volume.status.id))
+        .collect();
     let query = visit.query(Some("volumes"));
-    (!volumes.is_empty()).then(|| listing.table(rows, &query, &visit.frame()))
+    (!rows.is_empty()).then(|| listing.table(rows.into_iter(), &query, &visit.frame()))
 }
 
 fn volume_columns<'a>() -> Vec<Column<Volume<'a>>> {

@@ -3,7 +3,7 @@
 //! The scheduler asks with its client's credentials and never with its own. So a client gets only what
 //! the rules of both daemons allow.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,8 +17,7 @@ use runtime_core::percent;
 use scheduler_batch::api::State;
 use scheduler_core::backend::Backend;
 use scheduler_core::state::Workload;
-use serde::Deserialize;
-use serde_json::Value;
+use scheduler_formats::status::VolumeStatus;
 
 use super::batches;
 use super::{Usage, workload};
@@ -32,6 +31,8 @@ const USAGE_TIMEOUT: Duration = Duration::from_secs(2);
 const OUTPUT_TIMEOUT: Duration = Duration::from_secs(12);
 /// Maximum size of the master's response.
 const MAX_RESPONSE_BYTES: usize = 8 << 20;
+/// Maximum number of hosts whose names a page asks for. It shows further ones as they are.
+const MAX_NAMED_HOSTS: usize = 200;
 /// Maximum number of tasks whose usage the master lists.
 pub(super) const MAX_MEASURED_TASKS: usize = 1000;
 
@@ -72,28 +73,35 @@ pub(super) async fn machines(
     request: &Request,
     batches: &batches::Shown,
 ) -> HashMap<String, String> {
-    #[derive(Default, Deserialize)]
-    struct Agents {
-        slaves: Vec<Agent>,
+    let (state, commands) = (backend.snapshot(), batches.commands.iter());
+    let mut hosts: BTreeSet<_> = commands
+        .filter_map(|command| command.host.clone())
+        .collect();
+    let shown = request.path().strip_prefix("ui/");
+    if let Some(Ok(name)) = shown.map(|path| workload::split_name(path).0.parse()) {
+        let all = state.workloads.values();
+        for workload in all.filter(|workload| workload.name.is_within(&name)) {
+            hosts.extend(
+                workload
+                    .runs
+                    .history
+                    .iter()
+                    .filter_map(|run| run.host.clone()),
+            );
+            hosts.extend(
+                VolumeStatus::of(workload, &state)
+                    .into_iter()
+                    .map(|volume| volume.host),
+            );
+        }
     }
-    #[derive(Deserialize)]
-    struct Agent {
-        hostname: String,
-        attributes: Value,
-    }
-
-    let lists_hosts = requested_workload(backend, request, "ui/")
-        .is_some_and(|it| it.runs.total > 0 || it.spec().task.has_persistent_volumes());
-    if !lists_hosts && batches.commands.is_empty() {
+    if hosts.is_empty() {
         return HashMap::new();
     }
-    let body = ask(backend, node, request, "slaves", USAGE_TIMEOUT).await;
-    let agents: Agents = serde_json::from_slice(&body.unwrap_or_default()).unwrap_or_default();
-    let named = agents.slaves.into_iter().filter_map(|it| {
-        let name = it.attributes.get(task_names::machine::ATTRIBUTE)?;
-        Some((it.hostname, name.as_str()?.to_owned()))
-    });
-    named.collect()
+    let hosts: Vec<_> = hosts.into_iter().take(MAX_NAMED_HOSTS).collect();
+    let target = format!("ui/names?hosts={}", percent::encode(&hosts.join(",")));
+    let body = ask(backend, node, request, &target, USAGE_TIMEOUT).await;
+    serde_json::from_slice(&body.unwrap_or_default()).unwrap_or_default()
 }
 
 pub(super) fn output_route(backend: Arc<dyn Backend>, leader: LeaderMailbox) -> Route {
@@ -101,7 +109,8 @@ pub(super) fn output_route(backend: Arc<dyn Backend>, leader: LeaderMailbox) -> 
         path: "output",
         help: Help::new(
             "Reads a part of a task's output, for the pages.",
-            "`/output/NAME?task=ID&file=stdout|stderr&offset=`, or `command=NUMBER` of a batch: as the master's `/files/read`.",
+            "`/output/NAME?task=ID&file=stdout|stderr&offset=`, or `command=NUMBER` of a batch: as the master's `/files/read`. \
+             Without a file, and with `lines=` or `cursor=`: as its `/files/output`.",
         ),
         is_open: false,
         serve: Arc::new(move |request, responder| {
@@ -128,11 +137,21 @@ async fn output(
     };
     let sandbox =
         sandbox.ok_or_else(|| Error::new(404, "The scheduler doesn't know this task."))?;
-    let Some(file @ ("stdout" | "stderr")) = request.query("file") else {
-        return Err(Error::new(400, "'file' is stdout or stderr."));
+    let value = |name| request.query(name).map(percent::encode);
+    let target = match (request.query("file").unwrap_or_default(), value("cursor")) {
+        (file @ ("stdout" | "stderr"), _) => {
+            format!(
+                "files/read?offset={}&{sandbox}{file}",
+                value("offset").as_deref().unwrap_or("0")
+            )
+        }
+        ("", Some(cursor)) => format!("files/output?cursor={cursor}&{sandbox}"),
+        ("", None) => format!(
+            "files/output?lines={}&{sandbox}",
+            value("lines").as_deref().unwrap_or("0")
+        ),
+        _ => return Err(Error::new(400, "'file' is stdout or stderr.")),
     };
-    let offset = percent::encode(request.query("offset").unwrap_or("0"));
-    let target = format!("files/read?offset={offset}&{sandbox}{file}");
     let result = ask(backend, &leader.node, request, &target, OUTPUT_TIMEOUT).await;
     result.map_err(|error| match error.status {
         404 => Error::new(

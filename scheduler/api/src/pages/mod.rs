@@ -4,6 +4,7 @@ mod batch;
 mod batches;
 mod deployments;
 mod evacuation;
+mod group;
 mod history;
 mod instances;
 mod master;
@@ -21,7 +22,7 @@ use model::usage::TaskUsage;
 use runtime::http::{Help, Request, Responder, Response};
 use scheduler_core::backend::Backend;
 use scheduler_core::{Name, Timestamp};
-use webui::{Frame, Query, SchedulerView, Viewer, links, render};
+use webui::{Button, Frame, Query, SchedulerView, Viewer, links, render};
 
 use crate::call::{Call, Handled};
 use crate::error::{Dialect, Error};
@@ -32,7 +33,12 @@ use crate::{DETAILS, Route, audit, with_call};
 type Page = fn(&Visit<'_>, &[&str]) -> Result<Response, Error>;
 
 /// The path, function and summary of each page. All below `ui` are names of services and jobs.
-const PAGES: [(&str, Page, &str); 9] = [
+const PAGES: [(&str, Page, &str); 10] = [
+    (
+        links::TO_MASTER,
+        overview::lead_to_master,
+        "Redirects to a page of the master.",
+    ),
     (
         "",
         overview::overview,
@@ -60,7 +66,7 @@ const PAGES: [(&str, Page, &str); 9] = [
         teams::page,
         "Shows what each team holds, and its limits.",
     ),
-    ("ui", workload::page, "Shows a service or job."),
+    ("ui", workload::page, "Shows a service, job or group."),
     (
         "evacuate",
         evacuation::page,
@@ -130,10 +136,14 @@ async fn serve(
                 return call.unsupported().response(Dialect::Marathon);
             }
             let info = backend.info();
+            let root = links::root(request.target(), request.header("x-forwarded-prefix"));
+            let redirect = info
+                .master_url
+                .map(|_| format!("{root}{}/", links::TO_MASTER));
             let visit = Visit {
                 call,
-                root: links::root(request.target(), request.header("x-forwarded-prefix")),
-                master_url: info.master_public_url.or(info.master_url),
+                root,
+                master_url: info.master_public_url.or(redirect),
                 usage,
                 batches,
                 machines,
@@ -215,6 +225,49 @@ impl Visit<'_> {
     /// may still have one for changes.
     fn may_change(&self, name: &Name) -> bool {
         self.call.rights.principal.is_none() || self.call.rights.may_change(name)
+    }
+
+    /// Returns a button that posts to `/v1/ACTION/NAME`, if the client may change the service, job or group.
+    fn button(
+        &self,
+        name: &Name,
+        label: &'static str,
+        action: &str,
+        query: &str,
+        question: String,
+    ) -> Option<Button> {
+        self.may_change(name).then(|| Button {
+            label,
+            method: "POST",
+            path: format!("v1/{action}/{}{query}", links::encode_path(name.as_str())),
+            question,
+            ..Button::default()
+        })
+    }
+
+    /// Returns the button Start or Stop.
+    fn switch(&self, name: &Name, starts: bool) -> Option<Button> {
+        let button = if starts {
+            self.button(
+                name,
+                "Start",
+                "start",
+                "?force=true",
+                format!("Start {name} again?"),
+            )
+        } else {
+            self.button(
+                name,
+                "Stop",
+                "stop",
+                "?force=true",
+                format!("Stop {name}? Its data stays."),
+            )
+        };
+        button.map(|button| Button {
+            is_safe: starts,
+            ..button
+        })
     }
 
     fn respond(&self, view: &SchedulerView) -> Response {

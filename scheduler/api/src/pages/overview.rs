@@ -1,14 +1,13 @@
-//! The front page, and the pages of all services, jobs and deployments.
+//! The lists of services, jobs and deployments, and their summary for the home, which is the master's.
 
 use askama::Template;
 use runtime::http::Response;
 use runtime_core::percent;
-use scheduler_core::backend::Info;
 use scheduler_core::state::Workload;
-use webui::links::workload_path;
-use webui::{Query, Summary, SummaryItem, Table};
+use webui::links::{location, workload_path};
+use webui::{Query, Summary, SummaryItem, Table, any_contains};
 
-use super::workloads::{self, Condition, Row};
+use super::workloads::{self, Row};
 use super::{Visit, batches, deployments, workload};
 use crate::error::Error;
 
@@ -16,29 +15,11 @@ use crate::error::Error;
 #[template(path = "overview.html")]
 struct Overview<'a> {
     root: &'a str,
-    master_url: Option<&'a str>,
     search: &'a str,
-    info: Info,
-    /// The first few services, jobs and batches that are in trouble.
-    troubled: Vec<SummaryItem>,
-    cards: [Card; 2],
-    /// Number of the services' instances that are available, and that should be.
-    instances: (usize, usize),
-    /// Number of deployments in progress.
-    deploying: usize,
     services: Table,
     jobs: Table,
     batches: Table,
     deployments: Table,
-}
-
-/// The numbers of services or of jobs.
-struct Card {
-    title: &'static str,
-    /// The path of their list.
-    list: &'static str,
-    total: usize,
-    counts: Vec<(Condition, usize)>,
 }
 
 #[derive(Template)]
@@ -48,23 +29,7 @@ struct List {
     table: Table,
 }
 
-impl Card {
-    fn new(title: &'static str, list: &'static str, rows: &[Row<'_>], shown: &[Condition]) -> Self {
-        let count = |condition: &Condition| {
-            let matching = rows.iter().filter(|it| it.condition == *condition);
-            (*condition, matching.count())
-        };
-        Self {
-            title,
-            list,
-            total: rows.len(),
-            counts: shown.iter().map(count).collect(),
-        }
-    }
-}
-
 pub(super) fn overview(visit: &Visit<'_>, path: &[&str]) -> Result<Response, Error> {
-    use Condition::{Deploying, Disabled, InTrouble, NeedsPromotion, Running};
     refuse_more(visit, path)?;
     let (state, search) = (visit.call.state, visit.search());
     let is_named = |it: &&Workload| workload::select_task(it, search).is_some();
@@ -79,29 +44,9 @@ pub(super) fn overview(visit: &Visit<'_>, path: &[&str]) -> Result<Response, Err
     }
     let preview = |list, sort| Query::preview(format!("{}{list}", visit.root), search, "all", sort);
     let (services, jobs) = (workloads::rows(visit, false), workloads::rows(visit, true));
-    let availability = services.iter().filter_map(|it| it.status.availability);
-    let troubled = work(visit, services.iter().chain(&jobs))
-        .into_iter()
-        .filter(|it| it.is_troubled);
     let page = Overview {
-        troubled: troubled.take(Summary::MAX_ITEMS).collect(),
         root: &visit.root,
-        master_url: visit.master_url.as_deref(),
         search,
-        info: visit.call.backend.info(),
-        cards: [
-            Card::new(
-                "Services",
-                "services",
-                &services,
-                &[InTrouble, NeedsPromotion, Deploying],
-            ),
-            Card::new("Jobs", "jobs", &jobs, &[InTrouble, Running, Disabled]),
-        ],
-        instances: availability.fold((0, 0), |(available, wanted), it| {
-            (available + it.available.min(it.wanted), wanted + it.wanted)
-        }),
-        deploying: state.deployments.len(),
         services: workloads::service_table(services, &preview("services", "state"), visit),
         jobs: workloads::job_table(jobs, &preview("jobs", "state"), visit),
         batches: batches::table(&preview("batches", "state"), visit),
@@ -119,6 +64,8 @@ pub(super) fn summary(visit: &Visit<'_>, path: &[&str]) -> Result<Response, Erro
             .iter()
             .flatten(),
     );
+    let search = visit.search().trim_matches('/').to_lowercase();
+    items.retain(|item| any_contains(&[&item.name], &search));
     let total = items.len();
     items.truncate(Summary::MAX_ITEMS);
     Ok(Response::json(&Summary {
@@ -184,6 +131,14 @@ pub(super) fn list(
     table: Table,
 ) -> Response {
     visit.respond(&visit.view(title, path, &List { title, table }))
+}
+
+/// Redirects to a page of the master.
+pub(super) fn lead_to_master(visit: &Visit<'_>, path: &[&str]) -> Result<Response, Error> {
+    let url = visit.call.backend.info().master_url;
+    let location = url.and_then(|url| location(&url, &path.join("/"), visit.call.request.target()));
+    let absent = || Error::new(503, "The scheduler is not connected to a master.");
+    Ok(Response::empty(302).with("Location", location.ok_or_else(absent)?))
 }
 
 /// Refuses a path below that of a list.

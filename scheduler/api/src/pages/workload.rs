@@ -1,5 +1,8 @@
 //! The page of one service or job.
 
+use std::iter::once;
+use std::slice::from_ref;
+
 use askama::Template;
 use model::TaskId;
 use runtime::http::Response;
@@ -8,6 +11,7 @@ use scheduler_core::Name;
 use scheduler_core::state::{Goal, RunResult, Workload};
 use scheduler_formats::Shown;
 use scheduler_formats::status::{Status, VersionStatus};
+use serde_json::json;
 use task_names::{TaskName, shown_in};
 use webui::links::encode_path;
 use webui::{Button, Frame, SchedulerView, Table, render};
@@ -15,10 +19,13 @@ use webui::{Button, Frame, SchedulerView, Table, render};
 use super::master::MAX_MEASURED_TASKS;
 use super::rollout::Rollout;
 use super::workloads::{Condition, is_failing};
-use super::{Visit, ago, history, instances};
+use super::{Visit, ago, group, history, instances};
 use crate::call::name;
 use crate::error::Error;
 use crate::native::find;
+
+/// Maximum number of tasks whose output a page merges.
+const MAX_MERGED_TASKS: usize = 20;
 
 /// A service or job, with the request for its page.
 pub(super) struct Subject<'a> {
@@ -84,6 +91,8 @@ struct Log {
     has_failed: bool,
     /// The address of its page at the master.
     page: Option<String>,
+    /// The names and addresses of the tasks whose output is merged, as JSON. `None` for this task alone.
+    sources: Option<String>,
 }
 
 pub(super) fn page(visit: &Visit<'_>, path: &[&str]) -> Result<Response, Error> {
@@ -95,13 +104,7 @@ pub(super) fn page(visit: &Visit<'_>, path: &[&str]) -> Result<Response, Error> 
             if let Some(batch) = visit.batches.batches.first() {
                 return Ok(super::batch::page(visit, batch));
             }
-            let group = name(&[own])?;
-            return match state.workloads.keys().any(|it| it.is_within(&group)) {
-                true => {
-                    Ok(visit.redirect(&format!("?q={}", percent::encode(&format!("/{group}/")))))
-                }
-                false => Err(unknown),
-            };
+            return group::page(visit, &name(&[own])?).ok_or(unknown);
         }
     };
     let subject = Subject {
@@ -114,7 +117,7 @@ pub(super) fn page(visit: &Visit<'_>, path: &[&str]) -> Result<Response, Error> 
     let versions = VersionStatus::all(workload, state);
     let upper = subject.upper(chosen, &versions)?;
     let lower = Lower {
-        volumes: instances::volume_table(&subject),
+        volumes: instances::volume_table(visit, from_ref(&subject)),
         versions: history::version_table(&subject, &versions),
     };
     let list = if subject.status.is_job {
@@ -292,6 +295,9 @@ impl Subject<'_> {
             )
             .filter(|_| !is_job && is_present)
             .map(safe),
+            self.visit
+                .switch(name, self.status.is_stopped)
+                .filter(|_| is_present),
             self.button("Remove", "workloads", "?force=true", remove)
                 .map(|it| Button {
                     method: "DELETE",
@@ -310,14 +316,8 @@ impl Subject<'_> {
         query: &str,
         question: String,
     ) -> Option<Button> {
-        let name = &self.workload.name;
-        self.visit.may_change(name).then(|| Button {
-            label,
-            method: "POST",
-            path: format!("v1/{action}/{}{query}", encode_path(name.as_str())),
-            question,
-            ..Button::default()
-        })
+        self.visit
+            .button(&self.workload.name, label, action, query, question)
     }
 
     /// Returns the task that the client has chosen, or else the one that it probably looks for.
@@ -335,16 +335,41 @@ impl Subject<'_> {
         let mut failed_runs = runs.filter(|it| matches!(it.result, RunResult::Failed(_)));
         Some(Log {
             name: self.task_name(id),
-            address: format!(
-                "{}output/{}?task={}&file=",
-                self.visit.root,
-                encode_path(workload.name.as_str()),
-                percent::encode(id.as_str())
-            ),
+            address: self.output_address(id),
             has_failed: failure == Some(id)
                 || failed_runs.any(|it| it.task_id.as_ref() == Some(id)),
             page: self.task_page(id, &self.visit.frame()),
+            sources: self.sources(id).filter(|_| chosen.is_none()),
         })
+    }
+
+    /// Lists the shown task and a service's other tasks, unless it has none.
+    fn sources(&self, shown: &TaskId) -> Option<String> {
+        let tasks = self
+            .workload
+            .tasks()
+            .flat_map(|instance| instance.task_ids());
+        let others = tasks.filter(|id| *id != shown && !self.status.is_job);
+        let describe = |id| {
+            let name = self.task_name(id);
+            json!({"name": name.rsplit('/').next(), "address": self.output_address(id)})
+        };
+        let all: Vec<_> = once(shown)
+            .chain(others)
+            .take(MAX_MERGED_TASKS)
+            .map(describe)
+            .collect();
+        (all.len() > 1).then(|| json!(all).to_string())
+    }
+
+    /// Returns the address of a task's output. The name of a file may complete it.
+    fn output_address(&self, id: &TaskId) -> String {
+        let name = encode_path(self.workload.name.as_str());
+        format!(
+            "{}output/{name}?task={}&file=",
+            self.visit.root,
+            percent::encode(id.as_str())
+        )
     }
 
     /// Returns the name of one of its tasks, such as `shop/web@1a2b3c4d`.

@@ -79,7 +79,7 @@ pub(super) fn is_failing(workload: &Workload, status: &Status) -> bool {
 /// A service or job in a table.
 pub(super) struct Row<'a> {
     visit: &'a Visit<'a>,
-    workload: &'a Workload,
+    pub(super) workload: &'a Workload,
     pub(super) status: Status,
     pub(super) condition: Condition,
 }
