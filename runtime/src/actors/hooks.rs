@@ -1,8 +1,8 @@
-//! The hooks by which the layers above attach to the core. The core calls these traits, and carries the layers' state
-//! ([`NodeAttachments`], [`ActorAttachments`]) without looking into it.
+//! The hooks by which the layers above attach to the core. The core calls these traits, and knows nothing else of them.
 //!
 //! | hook | lets | implemented in |
 //! | --- | --- | --- |
+//! | [`Attach`] | a node and its actors carry the state of those layers | `start/attachments.rs` |
 //! | [`Platform`](crate::machine::platform::Platform) | connections be encrypted | `tls/network.rs` |
 //! | [`CheckSenders`] | certificates decide about messages | `tls/senders.rs` |
 //! | [`Recorder`] | traces follow events | `observe/trace.rs` |
@@ -14,8 +14,22 @@ use runtime_core::libprocess::Incoming;
 
 pub(crate) use self::mark::{Mark, Marker, Sampler};
 pub use self::recorder::{Handling, Notes, Recorder};
+use super::node::Node;
 use crate::machine::platform::PeerCertificate;
-pub(crate) use crate::start::attachments::{ActorAttachments, NodeAttachments};
+
+/// The state that the core carries for the layers above, without looking into it. [`Node`] implements it.
+pub(crate) trait Attach {
+    /// The state of a node.
+    type ToNode;
+    /// The state of an actor, which begins with its declaration.
+    type ToActor: Default;
+
+    /// Drops whatever refers back to a node that has closed.
+    fn detach(&self);
+}
+
+pub(crate) type NodeAttachments = <Node as Attach>::ToNode;
+pub(crate) type ActorAttachments = <Node as Attach>::ToActor;
 
 /// Decides which messages a connection may bring.
 pub(crate) trait CheckSenders: Send + Sync {

@@ -23,7 +23,7 @@ pub(crate) use self::sending::Delivery;
 use self::shutdown::Shutdown;
 pub(crate) use self::threads::Threads;
 use crate::actors::filter::MessageFilter;
-use crate::actors::hooks::{Marker, NodeAttachments, Recorder, Sampler};
+use crate::actors::hooks::{Attach as _, Marker, NodeAttachments, Recorder, Sampler};
 use crate::actors::links::{ExitReason, LinkScope, Linker};
 use crate::actors::mailbox::{Mailbox, Queued};
 use crate::actors::open_requests::OpenRequests;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::NodeConfig;
-use crate::actors::hooks::Recorder;
+use crate::actors::hooks::{Attach, Recorder};
 use crate::actors::node::Node;
 #[cfg(feature = "http")]
 use crate::http::{Endpoints, HttpState};
@@ -13,7 +13,7 @@ use crate::observe::Tracer;
 use crate::tls::{Network, Tls, TlsError};
 
 /// The state of a node outside of its core.
-pub(crate) struct NodeAttachments {
+pub(crate) struct ToNode {
     pub(crate) network: Arc<Network>,
     #[cfg(feature = "http")]
     pub(crate) http: HttpState,
@@ -23,20 +23,22 @@ pub(crate) struct NodeAttachments {
 
 /// The state of an actor outside of the core.
 #[derive(Default)]
-pub(crate) struct ActorAttachments {
+pub(crate) struct ToActor {
     #[cfg(feature = "http")]
     pub(crate) endpoints: Endpoints,
 }
 
-impl Node {
-    /// Drops whatever refers back to a node that has closed.
-    pub(crate) fn detach(&self) {
+impl Attach for Node {
+    type ToNode = ToNode;
+    type ToActor = ToActor;
+
+    fn detach(&self) {
         #[cfg(feature = "http")]
         self.remove_endpoints();
     }
 }
 
-impl NodeAttachments {
+impl ToNode {
     pub(super) fn new(
         config: NodeConfig,
         tls: Result<Option<Arc<Tls>>, TlsError>,

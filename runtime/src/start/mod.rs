@@ -1,7 +1,7 @@
 //! The top layer, which puts a node together from its core and its attachments, and opens its port.
 
 mod address;
-pub(crate) mod attachments;
+mod attachments;
 mod config;
 
 use std::net::SocketAddr;
@@ -9,7 +9,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 pub(crate) use self::address::reachable;
-use self::attachments::NodeAttachments;
+use self::attachments::ToNode;
 pub use self::config::{NodeConfig, NodeError};
 use crate::actors::node::{Node, Parts, Ports};
 use crate::machine::metrics::Metrics;
@@ -119,7 +119,7 @@ impl Node {
         let requires_address_match = config.require_peer_address_match;
         let limits = config.limits.clone();
         let filter = config.filter.take().or_else(|| config.world.filter());
-        let attached = NodeAttachments::new(config, tls, &metrics);
+        let attached = ToNode::new(config, tls, &metrics);
         let parts = Parts {
             address,
             identity,
