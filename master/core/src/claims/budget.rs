@@ -16,7 +16,7 @@ use crate::task::Task;
 #[derive(Clone)]
 pub(super) struct Budget<'a> {
     quotas: &'a Quotas,
-    /// What the tasks and the holds so far consume.
+    /// The consumption of the tasks, and of the holds so far.
     accounts: Accounts,
     /// The same without the tasks that are being killed.
     after_kills: Accounts,

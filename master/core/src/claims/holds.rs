@@ -15,7 +15,7 @@ use crate::turn::Turn;
 pub(crate) struct Hold {
     pub(crate) earmark: Earmark,
     pub(crate) purpose: Purpose,
-    /// Time when the place was left, or when the claim was first made.
+    /// Time when the place was left, an urgent claim was first made, or another claim began to hold room here.
     pub(crate) since: Duration,
 }
 

@@ -103,6 +103,16 @@ impl Request<'_> {
         self.claim.urgent && !self.has_wasted_kills()
     }
 
+    /// Returns the time by which a hold on an agent is ranked. A batch's new hold queues behind those that are there.
+    fn since_on(&self, agent: &Agent, now: Duration) -> Duration {
+        let former = self.held.get(agent.id()).map_or(now, |hold| hold.since);
+        if self.claim.urgent {
+            self.history.since
+        } else {
+            former
+        }
+    }
+
     fn has_wasted_kills(&self) -> bool {
         self.history.has_preempted && !self.history.unused.is_empty()
     }
@@ -110,6 +120,7 @@ impl Request<'_> {
 
 impl<'a> Planner<'a> {
     pub(crate) fn new(master: &'a Master, framework: &'a Framework, env: &Env<'_>) -> Self {
+        let places = (master.holds.iter()).filter(|(_, hold)| hold.is_place_of(framework.id()));
         Self {
             master,
             framework,
@@ -123,12 +134,7 @@ impl<'a> Planner<'a> {
             budget: Budget::new(master, env.time),
             agents: BTreeMap::new(),
             quotas: BTreeMap::new(),
-            places: master
-                .holds
-                .iter()
-                .filter(|it| it.1.is_place_of(framework.id()))
-                .take(MAX_CLAIMS)
-                .collect(),
+            places: places.take(MAX_CLAIMS).collect(),
             shares: OnceCell::new(),
             held: Quantities::new(),
             holds_left: MAX_CLAIMS,
@@ -279,7 +285,7 @@ impl<'a> Planner<'a> {
     }
 
     fn hold(&mut self, request: &Request<'a>, choice: &Choice<'a>, allowed: &Admission<'a>) {
-        let (claim, since, agent) = (request.claim, request.history.since, choice.agent);
+        let (claim, agent) = (request.claim, choice.agent);
         let prospect = choice.prospect.max(allowed.prospect());
         let is_waiting = prospect.state() == ClaimState::Waiting;
         // While it waits for its quota, it leaves the agent to others. An urgent claim must be able to get that back.
@@ -303,11 +309,8 @@ impl<'a> Planner<'a> {
             self.rescind_offers(agent, &claim.role, wanted, is_ready);
         }
         if claim.urgent && is_due {
-            let least = self
-                .decisions
-                .urgent_needs
-                .entry(claim.role.clone())
-                .or_insert_with(|| claim.needs.clone());
+            let least = self.decisions.urgent_needs.entry(claim.role.clone());
+            let least = least.or_insert_with(|| claim.needs.clone());
             *least = smaller(claim.needs.clone(), least);
         }
 
@@ -327,13 +330,10 @@ impl<'a> Planner<'a> {
                 ready,
                 timing: choice.timing,
             },
-            since,
+            since: request.since_on(agent, self.now),
         };
-        self.decisions
-            .holds
-            .entry(agent.id().clone())
-            .or_default()
-            .push(hold);
+        let holds = self.decisions.holds.entry(agent.id().clone());
+        holds.or_default().push(hold);
         self.held += &claim.needs;
         self.holds_left -= 1;
     }

@@ -238,8 +238,9 @@ impl<'a> Planner<'a> {
 
     /// Returns the sum of the other frameworks' holds on an agent that come before a claim.
     fn held_for_others(&self, request: &Request<'_>, agent: &Agent) -> Quantities {
-        let (claim, id) = (request.claim, self.framework.id());
-        let new = (Precedence::of_claim(claim.urgent), request.history.since);
+        let id = self.framework.id();
+        let precedence = Precedence::of_claim(request.claim.urgent);
+        let new = (precedence, request.since_on(agent, self.now));
         let former = request.held.get(agent.id()).copied();
         let own = (former.filter(|it| it.timing() != Timing::Backfill)).map_or(new, Hold::rank);
         let holds = self.master.holds.on(agent.id()).iter();

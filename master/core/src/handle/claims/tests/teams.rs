@@ -327,3 +327,17 @@ fn a_hold_that_has_collected_nothing_is_given_up() {
     shared.claim(&work("lab", 1), 1);
     assert_eq!(shared.held_cpus(), 0.0);
 }
+
+#[test]
+fn an_old_claims_new_hold_queues_behind_the_holds_that_are_there() {
+    let mut shared = Shared::new(&[]);
+    shared.run_batch("shop", 4);
+    assert!(shared.wait_in("lab", 1).is_empty());
+    let lab = shared.services.clone();
+    assert_eq!(shared.wait_in("blog", 2), [true]);
+    let blog = std::mem::replace(&mut shared.services, lab.clone());
+    shared.claim(&work("lab", 2), 1);
+    let holds = shared.world.master.holds.iter();
+    let order: Vec<_> = holds.map(|(_, hold)| &hold.earmark.framework_id).collect();
+    assert_eq!(order, [&blog, &lab]);
+}
