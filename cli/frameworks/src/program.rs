@@ -144,10 +144,9 @@ pub(crate) async fn run<P: Plan>(
     let cluster = connect();
     let tallies = framework.watch_tally();
     // Scripts expect the report before the output.
-    let follows = flags
-        .get::<Option<bool>>("follow")?
-        .unwrap_or_else(|| io::stdout().is_terminal());
-    let running = framework.watch_output().filter(|_| follows);
+    let follows = flags.get::<Option<bool>>("follow").ok().flatten();
+    let running = (framework.watch_output())
+        .filter(|_| follows.unwrap_or_else(|| io::stdout().is_terminal()));
     let mut live = running.is_some().then(LiveOutput::default);
     let progress = async {
         if is_detached {

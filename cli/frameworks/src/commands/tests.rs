@@ -213,7 +213,7 @@ fn an_agent_is_used_again_once_a_command_has_run_there() {
         batch.update(&tasks[3..], FINISHED);
         assert_eq!(batch.offer("agent", 4), []);
         assert!(batch.state.plan.next(&batch.state.tasks, batch.now) > Some(batch.now));
-        assert!(batch.state.plan.unusable_agents().contains(&"agent".into()));
+        assert_eq!(batch.state.plan.unusable_agents(), ["agent".into()].into());
         batch.wait(1);
         assert!(batch.state.plan.unusable_agents().is_empty());
         assert!(batch.state.plan.take_revival());
