@@ -70,8 +70,10 @@ export function follow(section, findTask) {
 
   /** @param {import("./merged.js").Source[]} sources */
   async function renewMerged(sources) {
-    if (!shown.merged) {
-      const view = { url: "" };
+    // Named tasks come and go in one log. One without a name, such as a job's run, replaces the former.
+    const url = sources.find(({ name }) => !name)?.address ?? "named";
+    if (shown.url !== url) {
+      const view = { url };
       // A read may return after another tab was chosen.
       const write = (/** @type {string} */ text) => view === shown && output.write(text);
       shown = Object.assign(view, { merged: new MergedLog({ write, clear: () => output.clear() }) });

@@ -339,17 +339,17 @@ impl Subject<'_> {
             has_failed: failure == Some(id)
                 || failed_runs.any(|it| it.task_id.as_ref() == Some(id)),
             page: self.task_page(id, &self.visit.frame()),
-            sources: self.sources(id).filter(|_| chosen.is_none()),
+            sources: (chosen.is_none() && !self.status.is_job).then(|| self.sources(id)),
         })
     }
 
-    /// Lists the shown task and a service's other tasks, unless it has none.
-    fn sources(&self, shown: &TaskId) -> Option<String> {
+    /// Lists the shown task and a service's other tasks.
+    fn sources(&self, shown: &TaskId) -> String {
         let tasks = self
             .workload
             .tasks()
             .flat_map(|instance| instance.task_ids());
-        let others = tasks.filter(|id| *id != shown && !self.status.is_job);
+        let others = tasks.filter(|id| *id != shown);
         let describe = |id| {
             let name = self.task_name(id);
             json!({"name": name.rsplit('/').next(), "address": self.output_address(id)})
@@ -359,7 +359,7 @@ impl Subject<'_> {
             .take(MAX_MERGED_TASKS)
             .map(describe)
             .collect();
-        (all.len() > 1).then(|| json!(all).to_string())
+        json!(all).to_string()
     }
 
     /// Returns the address of a task's output. The name of a file may complete it.
