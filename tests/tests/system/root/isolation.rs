@@ -34,7 +34,7 @@ fn a_task_that_takes_too_much_memory_fails_whatever_its_exit_status() {
         let status = failure(json!({"value": command}));
         assert_eq!(status["reason"], "REASON_CONTAINER_LIMITATION_MEMORY");
         let message = status["message"].as_str().unwrap();
-        assert!(message.contains("MB of 64 MB"), "{end}: {message}");
+        assert!(message.contains("more than its 32 MB"), "{end}: {message}");
     }
 }
 

@@ -21,7 +21,7 @@ fn a_command_has_the_cgroups_of_its_executor_to_itself() {
     assert_eq!(greedy["state"], "TASK_FAILED");
     assert_eq!(greedy["reason"], "REASON_CONTAINER_LIMITATION_MEMORY");
     let message = greedy["message"].as_str().unwrap();
-    assert!(message.contains("MB of 64 MB"), "{message}");
+    assert!(message.contains("more than its 32 MB"), "{message}");
 
     let pid = site.path("pid");
     let untidy = site.run(&format!("setsid sleep 1000 & echo $! > {pid}"), true);

@@ -15,8 +15,6 @@ const GUESSES: &[(&str, i32, &str)] = &[
     ("status -o json", 2, "`--json`"),
     ("compose up", 1, "`mesos deploy FILE`"),
     ("rollout undo web", 1, "`mesos rollback NAME`"),
-    ("why web --json", 2, "`mesos status NAME --json`"),
-    ("logs --since=1h web", 2, "`mesos logs NAME --lines=N`"),
     ("cp web:a .", 1, "`mesos logs NAME --file=PATH`"),
     ("port-forward web 80", 1, "`mesos addresses NAME`"),
     ("stats", 1, "`mesos top`"),

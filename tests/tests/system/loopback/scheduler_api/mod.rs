@@ -17,12 +17,14 @@ mod names;
 mod old_output;
 mod old_proxy;
 mod order;
+mod ordered_output;
 pub(crate) mod pages;
 mod pods;
 mod routes;
 mod sharing;
 mod teams;
 mod uploads;
+mod verbs;
 mod volume_moves;
 pub(crate) mod volumes;
 

@@ -53,7 +53,7 @@ fn searches_take_names_and_trouble_comes_first_among_many() {
     let tasks = master("/ui/tasks?q=shop/web").text();
     assert!(tasks.contains(&format!(">{name}<")) && !tasks.contains("worker"));
     for (path, status) in [
-        ("/ui/shop".to_owned(), 302),
+        ("/ui/shop".to_owned(), 200),
         ("/ui/shop/none".to_owned(), 404),
         (
             format!(
@@ -73,14 +73,28 @@ fn searches_take_names_and_trouble_comes_first_among_many() {
         assert_eq!(http::get(site.address, &path).status, status, "{path}");
     }
 
+    let found = master("/?q=worker").text();
+    assert!(
+        found.contains("/ui/shop/worker\"") && !found.contains("idle-"),
+        "{found}"
+    );
+    assert_has(
+        &master("/manual/operate/sharing.md").text(),
+        "<h2 id=\"fair-shares\">",
+    );
+    assert_eq!(master("/manual/%2E%2E/README.md").status, 404);
+
     let home = format!("http://{}", site.address);
     let only = master("/ui/services");
     assert_eq!(only.header("location"), Some(format!("{home}/").as_str()));
     let second = start_scheduler(&site.cluster, "second", &["--name=second"]);
-    let second_home = format!("http://{}", subscribed(&second));
+    subscribed(&second);
     eventually("the master lists both schedulers", || {
-        let list = master("/ui/services").text();
-        list.contains(&format!("\"{home}/\"")) && list.contains(&format!("\"{second_home}/\""))
+        master("/ui/services")
+            .text()
+            .matches("\"../ui/scheduler/")
+            .count()
+            == 2
     });
 }
 
@@ -98,9 +112,15 @@ fn links_between_master_and_scheduler_follow_their_public_addresses() {
         "deploy -",
         "service: web\ncommand: exec sleep 600\nrollout: {min_uptime: 0}",
     );
-    assert_has(
-        &http::get(master, "/").text(),
-        "https://example.com/services/ui/web",
+    let front = http::get(master, "/").text();
+    let link = front
+        .split('"')
+        .find(|part| part.ends_with("/ui/web"))
+        .unwrap();
+    let redirect = http::get(master, link.trim_start_matches('.'));
+    assert_eq!(
+        redirect.header("location"),
+        Some("https://example.com/services/ui/web")
     );
     let page = http::get(address, "/ui/web").text();
     assert_has(&page, "https://example.com/mesos/task/");

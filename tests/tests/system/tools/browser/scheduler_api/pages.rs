@@ -24,12 +24,12 @@ fn the_pages_lead_to_trouble_and_output_and_their_buttons_work() {
     browser.wait_until("output.innerText.includes('<b>cause 8')");
     browser.open(&format!("http://{master}/"));
     browser.click("nav a", "Services");
-    browser.wait_until("document.querySelector('#services tbody tr:first-child .in_trouble')");
-    browser.check_looks("scheduler-overview");
-    browser.click("#services a", "shop/worker");
+    browser.wait_until("location.pathname == '/services' && document.querySelector('tbody tr:first-child .in_trouble')");
+    browser.check_looks("scheduler-services");
+    browser.click("tbody a", "shop/worker");
     browser.wait_until("output.innerText.includes('<b>cause 8')");
     browser.check_looks("scheduler-failing");
-    browser.click(".lists a", "Deployments");
+    browser.click("nav a", "Deployments");
     browser.click("button", "Undo");
     site.wait_for_deployments();
 
@@ -63,6 +63,19 @@ fn check_service(browser: &mut Browser, site: &ServiceCluster, page: &str) {
     browser.eval("window.prompt = () => '2'");
     press(browser, "button", "Scale");
 
+    browser.wait_until("new Set(output.innerText.match(/web@\\w+ serving 42/g)).size >= 2");
+    let search = |text| {
+        format!(
+            "{{ const field = document.querySelector('.tabs input'); field.value = '{text}'; field.dispatchEvent(new Event('input')) }}"
+        )
+    };
+    browser.eval(&search("nowhere"));
+    browser.wait_until("output.innerText == ''");
+    browser.eval(&search("SERVING"));
+    browser.wait_until("output.innerText.includes('serving 42')");
+    browser.click(".tabs button", "stdout");
+    browser.wait_until("output.innerText == 'serving 42\\n'");
+
     site.mesos(0, "deploy --no-wait -", &format!("{WEB}\nmem: 40"));
     for text in ["Canaries: 1 of 1", "2 old", "mem: 32 -> 40"] {
         browser.wait_for_text(text);
@@ -78,6 +91,11 @@ fn check_service(browser: &mut Browser, site: &ServiceCluster, page: &str) {
         (app["mem"].as_f64(), app["instances"].as_u64()),
         (Some(32.0), Some(2))
     );
+
+    press(browser, "button", "Stop");
+    assert_eq!(status()["is_stopped"], true);
+    press(browser, "button", "Start");
+    assert_eq!(status()["availability"]["available"], 2);
 
     // An instance's name leads to the master's page of its task, and that leads back.
     browser.click("#instances a", "shop/web@");
