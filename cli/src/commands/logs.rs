@@ -167,6 +167,25 @@ impl Logs {
         Ok(find::predecessor(&tasks, &latest).ok_or_else(none)?.clone())
     }
 
+    /// Prints the tasks of a batch in the order of their commands. Returns the number of those that can't be read.
+    async fn print_commands(
+        &self,
+        cluster: &Cluster,
+        mut tasks: Vec<Task>,
+        is_marked: bool,
+    ) -> Result<usize, Closed> {
+        sort_commands(&mut tasks);
+        let mut unreadable = 0;
+        for task in &tasks {
+            unreadable += usize::from(
+                !self
+                    .print_or_note(cluster, task, is_marked, self.lines)
+                    .await?,
+            );
+        }
+        Ok(unreadable)
+    }
+
     /// Prints one of several tasks. Returns whether that has worked, and says why not.
     async fn print_or_note(
         &self,
@@ -248,4 +267,9 @@ impl Logs {
                 .try_for_each(|(_, output)| output.finish()),
         )
     }
+}
+
+/// Sorts the tasks of a batch by the numbers at the ends of their names.
+fn sort_commands(tasks: &mut [Task]) {
+    tasks.sort_by(|a, b| (a.name.len(), &a.name).cmp(&(b.name.len(), &b.name)));
 }

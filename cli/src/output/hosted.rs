@@ -8,21 +8,20 @@ use scheduler_core::Timestamp;
 use serde_json::{Value, json};
 use webui::format::utc;
 
-use super::batch::MAX_FAILURES;
+use super::batch::{BatchView, MAX_FAILURES};
 use super::hints::{polish, quote};
 use crate::batches::hosted::Hosted;
-use crate::table::table;
 
 /// Number of ended batches that a list shows without `--all`.
 const MAX_ENDED: usize = 10;
 
-/// Returns the name, kind and state of a batch.
-pub(crate) fn row(batch: &BatchStatus) -> [String; 3] {
-    [
-        batch.name.to_string(),
-        "batch".to_owned(),
-        polish(&batch.summary()),
-    ]
+/// Returns a view with only the progress of a batch.
+pub(crate) fn brief(batch: &BatchStatus) -> BatchView {
+    BatchView {
+        name: batch.name.to_string(),
+        summary: batch.summary(),
+        ..BatchView::default()
+    }
 }
 
 /// Returns a batch's entry in the JSON list of services and jobs.
@@ -79,7 +78,7 @@ pub(crate) fn command_details(batch: &BatchStatus, command: &CommandStatus) -> S
 }
 
 /// Describes a batch, with its first failed and lost commands, and with advice.
-pub(crate) async fn details(batch: &Hosted<'_>) -> Result<String, Box<dyn Error>> {
+pub(crate) async fn details(batch: &Hosted<'_>) -> Result<BatchView, Box<dyn Error>> {
     let status = &batch.status;
     let time = |it: Timestamp| utc(it.since(Timestamp(0)).as_secs_f64());
     let owner = status
@@ -87,8 +86,7 @@ pub(crate) async fn details(batch: &Hosted<'_>) -> Result<String, Box<dyn Error>
         .as_ref()
         .map(|it| format!(" by {it}"))
         .unwrap_or_default();
-    let mut text = format!("{}\n\n", polish(&batch.headline()));
-    for (title, value) in [
+    let facts = [
         ("Command", Some(status.command.clone())),
         ("Resources", Some(status.resources.text().to_owned())),
         (
@@ -100,11 +98,15 @@ pub(crate) async fn details(batch: &Hosted<'_>) -> Result<String, Box<dyn Error>
         ("Ended", status.ended.map(time)),
         ("Expires", status.expires.map(time)),
         ("ID", Some(status.id.to_string())),
-    ] {
-        if let Some(value) = value {
-            writeln!(text, "{title:11}{value}")?;
-        }
-    }
+    ];
+    let mut view = BatchView {
+        facts: facts
+            .into_iter()
+            .filter_map(|(title, value)| Some((title, value?)))
+            .collect(),
+        advice: advice(status),
+        ..brief(status)
+    };
     for (state, count, titles) in [
         (
             State::Failed,
@@ -134,16 +136,9 @@ pub(crate) async fn details(batch: &Hosted<'_>) -> Result<String, Box<dyn Error>
                 ]
             })
             .collect();
-        write!(text, "\n{}", table(titles, &rows))?;
-        if count > rows.len() {
-            writeln!(text, "… and {} more. --json lists all.", count - rows.len())?;
-        }
+        view.add_commands(titles, &rows, count);
     }
-    let advice = advice(status);
-    if !advice.is_empty() {
-        write!(text, "\n{}", polish(&advice))?;
-    }
-    Ok(text)
+    Ok(view)
 }
 
 fn advice(status: &BatchStatus) -> String {

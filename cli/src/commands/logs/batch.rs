@@ -12,7 +12,7 @@ use tokio::sync::mpsc::unbounded_channel;
 use tokio::time::sleep;
 
 use super::collection::{Collection, NEEDS_BATCH};
-use super::{Logs, MAX_MERGED};
+use super::{Logs, MAX_MERGED, sort_commands};
 use crate::batches::Batch;
 use crate::batches::former::LogReader;
 use crate::find::is_active;
@@ -159,7 +159,7 @@ pub(super) async fn print(
             );
         }
         tasks.retain(|it| printed.insert(it.task_id.value.clone()));
-        tasks.sort_by(|a, b| (a.name.len(), &a.name).cmp(&(b.name.len(), &b.name)));
+        sort_commands(&mut tasks);
         if tasks.len() > MAX_MERGED && !logs.follow {
             note(&format!(
                 "Showing the last {MAX_MERGED} of {} commands. --follow has no such limit.",
@@ -167,11 +167,7 @@ pub(super) async fn print(
             ));
             tasks.drain(..tasks.len() - MAX_MERGED);
         }
-        for task in &tasks {
-            is_complete &= logs
-                .print_or_note(cluster, task, !is_single, logs.lines)
-                .await?;
-        }
+        is_complete &= logs.print_commands(cluster, tasks, !is_single).await? == 0;
     }
     watch.note_progress().await?;
     let ended = watch

@@ -148,7 +148,9 @@ async fn follow_batch(
 ) -> Result<(), Box<dyn Error>> {
     let (mut reader, mut unreadable) = (ResultReader::new(batch, true), 0);
     while let Some(results) = reader.next().await? {
-        unreadable += print_each(logs, cluster, readable_tasks(&results).collect(), true).await?;
+        unreadable += logs
+            .print_commands(cluster, readable_tasks(&results).collect(), true)
+            .await?;
     }
     conclude(&reader.batch, reader.batch.status.counts.lost, unreadable)
 }
@@ -179,7 +181,8 @@ async fn print_batch(
             "Showing the last {MAX_MERGED} of {count} commands. --follow has no such limit."
         ));
     }
-    print_each(logs, cluster, tasks, counts.total() > 1).await?;
+    logs.print_commands(cluster, tasks, counts.total() > 1)
+        .await?;
     note(&batch.headline());
     Ok(())
 }
@@ -189,23 +192,4 @@ fn readable_tasks(results: &[CommandStatus]) -> impl Iterator<Item = Task> {
         .iter()
         .filter(|it| it.state != State::Lost)
         .filter_map(CommandStatus::task)
-}
-
-/// Prints tasks in the order of their commands. Returns the number of those that can't be read.
-async fn print_each(
-    logs: &Logs,
-    cluster: &Cluster,
-    mut tasks: Vec<Task>,
-    is_marked: bool,
-) -> Result<usize, Box<dyn Error>> {
-    tasks.sort_by(|a, b| (a.name.len(), &a.name).cmp(&(b.name.len(), &b.name)));
-    let mut unreadable = 0;
-    for task in &tasks {
-        unreadable += usize::from(
-            !logs
-                .print_or_note(cluster, task, is_marked, logs.lines)
-                .await?,
-        );
-    }
-    Ok(unreadable)
 }

@@ -10,12 +10,12 @@ use super::offers::explain_offers;
 use super::task::explain_task;
 use super::workload::causes;
 use crate::batches::{Batch, label};
-use crate::output::batch::details;
+use crate::output::batch::BatchView;
 use crate::scheduler::owners::owner;
 
 pub(super) async fn explain(cluster: &Cluster, mut batch: Batch) -> Result<String, Box<dyn Error>> {
     let outcome = batch.outcome(cluster).await?;
-    let mut text = details(&batch, &outcome);
+    let mut text = BatchView::full(&batch, &outcome).to_string();
     if let Some(task) = outcome.failures.first() {
         text += &format!("\n{}", explain_task(cluster, task).await?);
         text.extend(missing_file::hint(cluster, task).await);

@@ -21,7 +21,7 @@ pub(super) async fn explain(
     let (mut text, explained) = match command {
         Some(command) => (command_details(&batch.status, &command), Some(command)),
         None => (
-            details(&batch).await?,
+            details(&batch).await?.to_string(),
             batch.commands(Some(State::Failed), 1, 1).await?.pop(),
         ),
     };

@@ -13,8 +13,9 @@ use tokio::time::{Instant, timeout_at};
 use super::words;
 use crate::batches::target::Target;
 use crate::batches::{self, Batch, precedence};
+use crate::output::batch::BatchView;
 use crate::output::status::{details, row};
-use crate::output::{batch, hosted, note, print_hint, print_text};
+use crate::output::{hosted, note, print_hint, print_text};
 use crate::scheduler::owners::{candidates, workload_of};
 use crate::scheduler::volumes::resolve_folders;
 use crate::scheduler::{Scheduler, SchedulerError, Selection, Workloads as _, teams};
@@ -158,7 +159,7 @@ impl Show {
             let rows = rows.chain(
                 batches
                     .iter()
-                    .map(|(scheduler, it)| (*scheduler, hosted::row(it))),
+                    .map(|(scheduler, it)| (*scheduler, hosted::brief(it).row())),
             );
             let rows: Vec<_> = rows
                 .map(|(scheduler, [name, kind, state])| {
@@ -245,14 +246,14 @@ impl Show {
             (Some(command), true) => format!("{:#}\n", serde_json::json!(command)),
             (Some(command), false) => hosted::command_details(&batch.status, &command),
             (None, true) => hosted::to_json(&batch).await? + "\n",
-            (None, false) => hosted::details(&batch).await?,
+            (None, false) => hosted::details(&batch).await?.to_string(),
         })
     }
 
     async fn show_batch(&self, cluster: &Cluster, mut batch: Batch) -> Result<(), Box<dyn Error>> {
         let outcome = batch.outcome(cluster).await?;
         if !self.json {
-            return print_text(&batch::details(&batch, &outcome));
+            return print_text(&BatchView::full(&batch, &outcome).to_string());
         }
         let failed: Vec<_> = outcome.failures.iter().map(|it| &it.name).collect();
         let json = serde_json::json!({
@@ -288,9 +289,9 @@ impl Show {
             {
                 progress = logged.progress;
             }
-            rows.push(batch::row(batch, progress));
+            rows.push(BatchView::brief(batch, progress).row());
         }
-        rows.extend(listed.shown.iter().map(hosted::row));
+        rows.extend(listed.shown.iter().map(|batch| hosted::brief(batch).row()));
         if rows.is_empty() {
             return print_hint(
                 "There are no services or jobs. `mesos deploy FILE` creates them.\n",
