@@ -7,6 +7,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use master_core::allocator::messages::{Offers, RecoverResources, UpdateEarmarks};
 use messages::internal::StatusUpdateAcknowledgementMessage;
 use zookeeper::model::Ensemble;
 
@@ -114,7 +115,8 @@ impl Observer {
         inner.lines += 1;
         (now, from, to, name).hash(&mut inner.hash);
         if inner.tells {
-            println!("{:>8.3} {from} to {to}: {name}", now.as_secs_f64());
+            let details = allocation_details(message).unwrap_or_default();
+            println!("{:>8.3} {from} to {to}: {name}{details}", now.as_secs_f64());
         }
         if let Some(rules) = &inner.rules {
             // Only simulated frameworks tell the auditor what they acknowledge.
@@ -222,5 +224,34 @@ impl fmt::Write for Hashed<'_> {
     fn write_str(&mut self, text: &str) -> fmt::Result {
         self.0.write(text.as_bytes());
         Ok(())
+    }
+}
+
+/// Says who gets, returns or holds what, if the message is one of the allocator's.
+fn allocation_details(message: &dyn Any) -> Option<String> {
+    if let Some(Offers { offers }) = message.downcast_ref() {
+        let words = offers.iter().map(|offer| {
+            let amounts = offer.resources.scalar_quantities();
+            format!(
+                " [{} gets {amounts} of {}]",
+                offer.framework_id, offer.agent_id
+            )
+        });
+        Some(words.collect())
+    } else if let Some(UpdateEarmarks { agent_id, earmarks }) = message.downcast_ref() {
+        let words = (earmarks.iter())
+            .map(|earmark| format!(" [{} holds {}]", earmark.framework_id, earmark.amounts));
+        Some(format!(" on {agent_id}{}", words.collect::<String>()))
+    } else {
+        let RecoverResources {
+            framework_id,
+            agent_id,
+            resources,
+            refuse,
+        } = message.downcast_ref()?;
+        let amounts = resources.scalar_quantities();
+        Some(format!(
+            " [{framework_id} returns {amounts} of {agent_id}, filter {refuse:?}]"
+        ))
     }
 }

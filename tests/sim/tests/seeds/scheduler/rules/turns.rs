@@ -3,7 +3,7 @@
 //! Offers on several agents are under way at one time. So a team may be one command ahead, and the other team is
 //! judged by its greatest share around the launch. An unanswered offer is a part of that.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use super::Rule;
@@ -26,15 +26,15 @@ const AFTERMATH: Duration = Duration::from_secs(10);
 #[derive(Default)]
 pub struct Turns {
     demand: Demand,
-    /// The teams that have launched since the last look.
-    launchers: BTreeSet<usize>,
+    /// The teams that have launched since the last look, each with whether that was only on broken or drained agents.
+    launchers: BTreeMap<usize, bool>,
     looks: VecDeque<Look>,
 }
 
 struct Look {
     cpus: Vec<f64>,
     peaks: Vec<f64>,
-    launchers: BTreeSet<usize>,
+    launchers: BTreeMap<usize, bool>,
     /// The teams with a connected batch that wants more.
     waiting: BTreeSet<usize>,
 }
@@ -47,7 +47,10 @@ impl Turns {
         let cpus = self.looks[LOOKS_BEFORE].cpus[team];
         // Neither the launch itself counts, nor the command that it may be ahead.
         let is_unfair = (cpus - 2.0) / weights[team] > of_other / weights[other];
-        let limits = [(truth.had_fault_within(AFTERMATH), Limit::Outage)];
+        let limits = [
+            (truth.had_fault_within(AFTERMATH), Limit::Outage),
+            (self.looks[LOOKS_BEFORE].launchers[&team], Limit::NoRoom),
+        ];
         truth.violates("turns", is_unfair, &limits).then(|| {
             format!("team {team} got {cpus} CPUs while team {other} waited with {of_other:.2}, by the weights {weights:?}")
         })
@@ -60,9 +63,17 @@ impl Rule for Turns {
     }
 
     fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
-        if let Event::Fact(Fact::RivalSent(task, ..)) = event {
+        if let Event::Fact(Fact::RivalSent(task, agent, _)) = event {
             self.demand.note(task);
-            self.launchers.extend(team_of(task, &truth.plan));
+            let agent = &truth.agents[*truth.agent_ids.get(agent)?];
+            let broken = Some(agent.broken_until).filter(|until| !until.is_zero());
+            let is_avoided = broken
+                .max(agent.drained)
+                .is_some_and(|time| truth.now < time + AFTERMATH);
+            *self
+                .launchers
+                .entry(team_of(task, &truth.plan)?)
+                .or_insert(true) &= is_avoided;
         }
         None
     }
@@ -83,7 +94,7 @@ impl Rule for Turns {
             return None;
         }
         let has_waited = |team: &usize| self.looks.iter().all(|look| look.waiting.contains(team));
-        let verdict = self.looks[LOOKS_BEFORE].launchers.iter().find_map(|team| {
+        let verdict = self.looks[LOOKS_BEFORE].launchers.keys().find_map(|team| {
             let mut others = teams
                 .clone()
                 .filter(|other| other != team)
