@@ -78,6 +78,10 @@ impl Summary {
 }
 
 impl SummaryView {
+    fn is_cut(&self) -> bool {
+        (self.summary.as_ref()).is_some_and(|summary| summary.total > Summary::MAX_ITEMS)
+    }
+
     fn link(&self, item: &SummaryItem) -> String {
         format!(
             "{}/{}",

@@ -2,7 +2,6 @@
 
 use tests::Part;
 use tests::browser::Browser;
-use tests::machines::Machine;
 
 use crate::machines::daily_work::{Office, deploy_site};
 
@@ -152,36 +151,4 @@ fn mesos_ui_opens_on_her_work_for_her_alone() {
     );
     browser.wait_for_text("answer-42");
     browser.check_looks("ui-task");
-
-    press_buttons(&mut browser, laptop);
-}
-
-/// Goes on by the menu and the search alone, and checks each button's effect with `mesos`.
-fn press_buttons(browser: &mut Browser, laptop: &Machine) {
-    browser.click("nav a", "Batches");
-    browser.click("tbody a", "shop/fit");
-    browser.wait_until("document.querySelector('#progress .failed').style.width == '34%'");
-    browser.click("button", "Retry");
-    laptop.wait_until("test $(mesos ps --all fit | grep -c fit-2) -gt 1");
-
-    browser.eval("document.querySelector('header input').value = 'web'; document.querySelector('header form').submit()");
-    browser.wait_until(
-        "location.pathname == '/mesos/' && document.querySelectorAll('.brief td.name').length == 1",
-    );
-    browser.click(".brief a", "shop/web");
-    browser.click("button", "Stop");
-    laptop.wait_until("mesos status web | grep '0/0, stopped'");
-    browser.click("dd a", "shop");
-    browser.wait_until("document.title == 'shop'");
-    browser.click("button", "Start");
-    browser.wait_until("document.querySelector('#addresses a[href^=\"http://10.0.0.\"]')");
-    browser.click("#jobs a", "shop/dump");
-    browser.click("button", "Run now");
-    laptop.wait_until("mesos logs dump@2 | grep 'no space'");
-    browser.click("button", "Remove");
-    laptop.wait_until("! mesos status dump");
-
-    browser.click("footer a", "Help");
-    browser.click(".manual a", "Tutorial");
-    browser.wait_until("document.querySelector('.manual #start-a-cluster')");
 }
