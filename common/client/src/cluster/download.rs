@@ -15,7 +15,8 @@ use serde::Deserialize;
 use thiserror::Error;
 use tokio::time::timeout;
 
-use super::{Cluster, ClusterError, MAX_REDIRECTS};
+use super::route::MAX_REDIRECTS;
+use super::{Cluster, ClusterError};
 use crate::http_client::Endpoint;
 
 /// Maximum time between two parts of a response.
