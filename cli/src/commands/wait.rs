@@ -97,14 +97,11 @@ async fn exit_code(Target { batch, command, .. }: &Target<'_>) -> Option<u8> {
 }
 
 async fn explain_unknown(cluster: &Cluster, name: &str) -> String {
-    let advice = if Owners::of(cluster, name).await.found.is_empty() {
-        other_work(cluster, name).await
-    } else {
-        Some(
-            "It is a service, job or group. `mesos deploy` and `mesos trigger` wait for those."
-                .to_owned(),
-        )
-    };
-    let advice = advice.as_deref().unwrap_or("`mesos status` lists them.");
-    format!("No detached batch is called '{name}'. {advice}")
+    let unknown = format!("No detached batch is called '{name}'.");
+    if !Owners::of(cluster, name).await.found.is_empty() {
+        return format!(
+            "{unknown} It is a service, job or group. `mesos deploy` and `mesos trigger` wait for those."
+        );
+    }
+    (other_work(cluster, name).await).unwrap_or(format!("{unknown} `mesos status` lists them."))
 }

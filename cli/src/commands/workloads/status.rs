@@ -159,7 +159,7 @@ impl Show {
             let rows = rows.chain(
                 batches
                     .iter()
-                    .map(|(scheduler, it)| (*scheduler, hosted::brief(it).row())),
+                    .map(|(scheduler, batch)| (*scheduler, hosted::brief(batch).row())),
             );
             let rows: Vec<_> = rows
                 .map(|(scheduler, [name, kind, state])| {

@@ -84,7 +84,7 @@ fn damaged_notes_and_a_long_binary_line_lose_no_byte() {
         .collect();
     let times = b"out 9 1\n\xff\0\nout 3 2\nout 18446744073709551615 3\nout-rotated 18446744073709551615 4\nout 7 5\nout 7 6\n";
     let files: &[(&str, &[u8])] = &[("stdout", &output), (TIMES_FILE, times)];
-    let mut copy = Vec::new();
+    let mut copy: Vec<u8> = Vec::new();
     let mut start = Start::Lines(1);
     loop {
         let (_, page) = read(files, start);

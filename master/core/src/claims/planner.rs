@@ -285,7 +285,8 @@ impl<'a> Planner<'a> {
     }
 
     fn hold(&mut self, request: &Request<'a>, choice: &Choice<'a>, allowed: &Admission<'a>) {
-        let (claim, agent) = (request.claim, choice.agent);
+        let claim = request.claim;
+        let agent = choice.agent;
         let prospect = choice.prospect.max(allowed.prospect());
         let is_waiting = prospect.state() == ClaimState::Waiting;
         // While it waits for its quota, it leaves the agent to others. An urgent claim must be able to get that back.

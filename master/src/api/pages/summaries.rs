@@ -41,10 +41,12 @@ pub(super) async fn all(
         .header("authorization")
         .and_then(|it| HeaderValue::from_str(it).ok());
     let frameworks = snapshot.frameworks.registered().values();
-    let offered = frameworks.filter(|it| it.is_connected()).filter_map(|it| {
-        let (mut endpoint, row) = (endpoint(it)?, framework_row(snapshot, it));
+    let connected = frameworks.filter(|framework| framework.is_connected());
+    let offered = connected.filter_map(|framework| {
+        let mut endpoint = endpoint(framework)?;
+        let row = framework_row(snapshot, framework);
         let url = row.href(root)?.trim_end_matches('/').to_owned();
-        let is_ours = is_scheduler(it.info()) && endpoint.path() == SCHEDULER_PATH;
+        let is_ours = is_scheduler(framework.info()) && endpoint.path() == SCHEDULER_PATH;
         if let Some(search) = search {
             // Other frameworks' summaries can't be searched.
             let path = format!("{SCHEDULER_PATH}?q={}", percent::encode(search));

@@ -73,7 +73,8 @@ pub(super) async fn machines(
     request: &Request,
     batches: &batches::Shown,
 ) -> HashMap<String, String> {
-    let (state, commands) = (backend.snapshot(), batches.commands.iter());
+    let state = backend.snapshot();
+    let commands = batches.commands.iter();
     let mut hosts: BTreeSet<_> = commands
         .filter_map(|command| command.host.clone())
         .collect();

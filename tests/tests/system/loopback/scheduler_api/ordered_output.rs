@@ -88,10 +88,8 @@ fn a_follower_gets_each_byte_of_binary_output_through_rotations() {
         &format!("--modules={modules}"),
     ];
     let site = ServiceCluster::with_agent_flags(25_200, &flags);
-    let (go, copy) = (
-        site.cluster.folder.path().join("go"),
-        site.cluster.folder.path().join("copy"),
-    );
+    let go = site.cluster.folder.path().join("go");
+    let copy = site.cluster.folder.path().join("copy");
     // It writes until the agent has rotated its log several times.
     let command = format!(
         "echo ready; {}; until [ -e stdout.4 ]; do head -c 3000 /dev/urandom | tee -a {}; sleep 0.02; done",
