@@ -3,10 +3,10 @@
 # Prints the seconds, the processor seconds and the system calls that the batch took. The last need perf, or are NaN.
 #
 # Usage, as process 1 of new namespaces for processes, mounts and the network:
-#   script_batch.sh (closed|local) PROGRAMS COMMANDS AT_ONCE
+#   script_batch.sh (closed|local) (attached|detached) PROGRAMS COMMANDS AT_ONCE
 set -euo pipefail
 [ $$ = 1 ] || { echo "this script only runs in namespaces of its own" >&2; exit 2; }
-kind=$1 programs=$2 commands=$3 at_once=$4
+kind=$1 manner=$2 programs=$3 commands=$4 at_once=$5
 resources='cpus:64;mem:65536;disk:65536'
 
 # Hides all that `mesos init` would change on the machine.
@@ -67,6 +67,8 @@ hide_machine
 run=(mesos run --file=script.sh --at_most="$at_once")
 retry timeout 30 "${run[@]}" ./script.sh
 batch=("${run[@]}" --array="1-$commands" './script.sh {}')
+# shellcheck disable=SC2016 # The inner shell expands them.
+[ "$manner" = attached ] || batch=(sh -ec '"$@" --detach --name="all-$$"; mesos wait "all-$$"' sh "${batch[@]}")
 
 used_before=$(ticks) started=$EPOCHREALTIME
 "${batch[@]}" > output

@@ -101,6 +101,7 @@ fn run(options: &Options) -> Result<()> {
         reference: None,
         scale: options.scale,
         closed: None,
+        wrapper: &[],
         package: options.package.as_deref(),
     };
     for case in &options.cases {

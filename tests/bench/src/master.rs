@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
@@ -37,6 +38,8 @@ pub struct Side<'a> {
     pub scale: Scale,
     /// Set if our daemons form a closed cluster.
     pub closed: Option<&'a Arc<Closed>>,
+    /// A program with its arguments that starts our master. Mostly empty.
+    pub wrapper: &'a [String],
     /// The Debian package for `heal`.
     pub package: Option<&'a Path>,
 }
@@ -77,7 +80,14 @@ impl Master {
                 command.args(["-c", text]);
                 ("the reference master", command)
             }
-            None => (OUR_MASTER, program("mesos-master", address.port())?),
+            None => (
+                OUR_MASTER,
+                under(
+                    side.wrapper,
+                    program("mesos-master", address.port())?,
+                    side.folder,
+                )?,
+            ),
         };
         if let Some(closed) = side.closed {
             closed.close_master(&mut command);
@@ -146,7 +156,17 @@ impl Master {
 
     /// Starts an agent for this master, and waits until it is active.
     pub fn start_agent(&self, folder: &Path, flags: &[&str]) -> Result<Daemon> {
-        let agent = agent(folder, &self.address.to_string(), flags)?;
+        self.start_agent_under(&[], folder, flags)
+    }
+
+    /// Does the same through a program that starts the agent.
+    pub fn start_agent_under(
+        &self,
+        wrapper: &[String],
+        folder: &Path,
+        flags: &[&str],
+    ) -> Result<Daemon> {
+        let agent = agent(wrapper, folder, &self.address.to_string(), flags)?;
         self.wait_for("master/slaves_active", 1)?;
         Ok(agent)
     }
@@ -187,13 +207,13 @@ pub fn start_candidate(folder: &Path, zookeeper: &str) -> Result<(SocketAddr, Da
 
 /// Starts an agent that finds its master in ZooKeeper, without waiting for anything.
 pub fn start_agent(folder: &Path, zookeeper: &str) -> Result<Daemon> {
-    agent(folder, zookeeper, &[])
+    agent(&[], folder, zookeeper, &[])
 }
 
 /// Starts an agent of this project with 64 CPUs.
-fn agent(folder: &Path, master: &str, flags: &[&str]) -> Result<Daemon> {
+fn agent(wrapper: &[String], folder: &Path, master: &str, flags: &[&str]) -> Result<Daemon> {
     let port = free_address()?.port();
-    let mut command = program("mesos-agent", port)?;
+    let mut command = under(wrapper, program("mesos-agent", port)?, folder)?;
     command
         .args(flags)
         .arg(format!("--master={master}"))
@@ -241,6 +261,27 @@ pub fn program(name: &str, port: u16) -> Result<Command> {
         .args(["--ip=127.0.0.1", "--work_dir=."])
         .arg(format!("--port={port}"));
     Ok(command)
+}
+
+/// Puts a program with its arguments before a command.
+///
+/// `mesos` selects a daemon by its first argument, which a wrapper doesn't pass on. So the daemon gets a link, as in a package.
+pub fn under(wrapper: &[String], command: Command, folder: &Path) -> Result<Command> {
+    let Some((program, arguments)) = wrapper.split_first() else {
+        return Ok(command);
+    };
+    let mut inner = PathBuf::from(command.get_program());
+    if let Some(name) = inner
+        .file_name()
+        .filter(|name| name.as_encoded_bytes().starts_with(b"mesos-"))
+    {
+        let link = tempfile::tempdir_in(folder)?.keep().join(name);
+        symlink(inner.with_file_name("mesos"), &link)?;
+        inner = link;
+    }
+    let mut wrapped = Command::new(program);
+    wrapped.args(arguments).arg(inner).args(command.get_args());
+    Ok(wrapped)
 }
 
 /// A running process. Dropping it stops the process.

@@ -19,7 +19,7 @@ const BATCH_SCRIPT: &str = include_str!("../../script_batch.sh");
 const UPLOAD_NAME: &str = "script.sh";
 const UPLOAD: &str = "#!/bin/sh\nexit 0\n";
 
-/// Measures a member's batch on a cluster from `mesos init`, beside `mesos-local` and HyperQueue.
+/// Measures a member's detached batch on a cluster from `mesos init`, beside `mesos-local` and HyperQueue.
 pub fn run(side: Side<'_>) -> Result<Figures> {
     if !rustix::process::geteuid().is_root() {
         eprintln!("bench: closed is left out: it needs root");
@@ -28,14 +28,15 @@ pub fn run(side: Side<'_>) -> Result<Figures> {
     let script = side.folder.join(UPLOAD_NAME);
     fs::write(&script, UPLOAD)?;
     fs::set_permissions(&script, Permissions::from_mode(0o755))?;
-    let mut figures = batch("closed", side.folder, &script)?;
+    let mut figures = batch(["closed", "detached"], side.folder, &script)?;
     let peer = hyperqueue(side.folder, &script, COMMANDS)?;
     add_peer(&mut figures, "HyperQueue", peer);
-    add_peer(
-        &mut figures,
-        "mesos-local",
-        batch("local", side.folder, &script)?,
-    );
+    for (name, kind) in [
+        ("attached", ["closed", "attached"]),
+        ("mesos-local", ["local", "detached"]),
+    ] {
+        add_peer(&mut figures, name, batch(kind, side.folder, &script)?);
+    }
     Ok(figures)
 }
 
@@ -48,8 +49,8 @@ pub fn run_task_rate(open: Side<'_>) -> Result<Figures> {
     Ok(figures)
 }
 
-/// Runs the batch on a new cluster of this kind.
-fn batch(kind: &str, folder: &Path, script: &Path) -> Result<Figures> {
+/// Runs the batch on a new cluster. `kind` has the first arguments of the script.
+fn batch(kind: [&str; 2], folder: &Path, script: &Path) -> Result<Figures> {
     let folder = tempfile::tempdir_in(folder)?.keep();
     fs::copy(script, folder.join(UPLOAD_NAME))?;
     let mut command = Command::new("unshare");
@@ -58,7 +59,8 @@ fn batch(kind: &str, folder: &Path, script: &Path) -> Result<Figures> {
         // The caller's variables could select another cluster.
         .env_clear()
         .args(["--pid", "--kill-child", "--mount-proc", "--net"])
-        .args(["bash", "-c", BATCH_SCRIPT, "script_batch.sh", kind])
+        .args(["bash", "-c", BATCH_SCRIPT, "script_batch.sh"])
+        .args(kind)
         .arg(std::env::current_exe()?.with_file_name("."))
         .args([COMMANDS.to_string(), AT_ONCE.to_string()]);
     let printed = output(&mut command)?;

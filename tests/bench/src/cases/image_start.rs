@@ -1,19 +1,16 @@
-//! Measures the time from a request to the end of `true` in an image that is already there, beside `docker run`.
+//! Measures the whole commands `mesos run --image` and `docker run`, for `true` in an image that is already there.
 
 use std::path::Path;
 use std::process::Command;
 use std::time::Instant;
 
-use messages::v1::TaskState;
-use model::image_rules::ImageRules;
-use serde_json::json;
 use tests::images::TestImage;
 use tests::process::Process;
 
+use super::run_batch::output;
 use crate::Result;
 use crate::master::{Master, Side};
 use crate::report::{Figures, percentile};
-use crate::scheduler::Scheduler;
 
 const IMAGE: &str = "bench";
 const STARTS: usize = 30;
@@ -46,23 +43,16 @@ fn own(side: Side<'_>, registry: &Path) -> Result<f64> {
         "--isolation=cgroups/cpu,cgroups/mem,cgroups/devices,namespaces/pid,namespaces/ipc",
     ];
     let _agent = master.start_agent(side.folder, &flags)?;
-    let mut scheduler = Scheduler::subscribe(master.address, "image.start")?;
-    let image = json!({"type": "DOCKER", "docker": {"name": IMAGE}});
-    let container = json!({"type": "MESOS", "mesos": {"image": image}});
-    scheduler.container = Some(messages::json::from_value(&container)?);
-    scheduler.rules = ImageRules::Docker;
+    let mut run = Command::new(std::env::current_exe()?.with_file_name("mesos"));
+    run.args([
+        "run",
+        &format!("--master={}", master.address),
+        &format!("--image={IMAGE}"),
+        "true",
+    ]);
     median(|| {
-        let offer = loop {
-            match scheduler.offers.pop() {
-                Some(offer) => break offer,
-                None => scheduler.event()?,
-            };
-        };
         let started = Instant::now();
-        if scheduler.launch(offer, 1, "true")? == 0 {
-            return Err("an offer has no room for a task".into());
-        }
-        while scheduler.event()? != Some(TaskState::TaskFinished) {}
+        output(&mut run)?;
         Ok(started.elapsed().as_secs_f64() * 1e3)
     })
 }

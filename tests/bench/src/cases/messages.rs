@@ -4,7 +4,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use crate::Result;
-use crate::master::{Daemon, Side, free_address, wait_for_listener};
+use crate::master::{Daemon, Side, free_address, under, wait_for_listener};
 use crate::process::TICKS_PER_SECOND;
 use crate::report::{Figures, add_peer, processor_time};
 
@@ -54,21 +54,36 @@ fn describe(count: usize, used: f64) -> Figures {
 
 /// Measures two processes of `bench-echo`.
 fn round_trips(side: Side<'_>, load: Load) -> Result<Figures> {
+    let (count, used) = echo(side, load, TIME)?;
+    Ok(describe(count, used))
+}
+
+/// Sends requests one at a time, for some milliseconds. Returns their number.
+pub(super) fn requests(side: Side<'_>, milliseconds: usize) -> Result<usize> {
+    let load = Load {
+        way: "ask",
+        on_their_way: 1,
+    };
+    Ok(echo(side, load, Duration::from_millis(milliseconds as u64))?.0)
+}
+
+/// Returns the number of round trips, and the processor time of the echoing process.
+fn echo(side: Side<'_>, load: Load, time: Duration) -> Result<(usize, f64)> {
     let program = std::env::current_exe()?.with_file_name("bench-echo");
     let address = free_address()?;
-    let command = Command::new(&program);
+    let command = under(side.wrapper, Command::new(&program), side.folder)?;
     let other = Daemon::start("bench-echo", command, side.folder, address.port())?;
     wait_for_listener(address)?;
-    let output = Command::new(program)
+    let output = under(side.wrapper, Command::new(program), side.folder)?
         .arg(load.way)
         .args([address.to_string(), load.on_their_way.to_string()])
-        .arg(TIME.as_millis().to_string())
+        .arg(time.as_millis().to_string())
         .output()?;
     let Ok(count) = String::from_utf8_lossy(&output.stdout).trim().parse() else {
         let error = String::from_utf8_lossy(&output.stderr);
         return Err(format!("bench-echo has failed: {error}").into());
     };
-    Ok(describe(count, other.process().seconds()?))
+    Ok((count, other.process().seconds()?))
 }
 
 /// Measures Erlang. Returns no figures if it is not installed.

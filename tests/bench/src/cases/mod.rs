@@ -12,6 +12,7 @@ mod failover_mttr;
 mod group_network;
 mod heal;
 mod image_start;
+mod instructions;
 mod mem_master;
 mod messages;
 mod proxy_forward;
@@ -207,6 +208,12 @@ pub const CASES: &[Case] = &[
         about: "traffic and starts in a group's network, beside a plain bridge and bare WireGuard. Needs root",
         has_reference: false,
         run: group_network::run,
+    },
+    Case {
+        name: "instructions",
+        about: "instructions of a task, a command, a request and an agent. Fails 10 % above the stored counts. Needs Valgrind",
+        has_reference: false,
+        run: instructions::run,
     },
     Case {
         name: "state.read",

@@ -1,5 +1,6 @@
-//! Measures batches of short commands through `mesos run`, beside HyperQueue.
+//! Measures batches of short commands through `mesos run`, beside HyperQueue and `xargs`.
 
+use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Instant;
@@ -38,26 +39,55 @@ fn compare(side: Side<'_>, commands: usize) -> Result<Figures> {
     let peer = hyperqueue(side.folder, PROGRAM.as_ref(), commands)?;
     let mut stored = own(side, commands, &[], &["--state=state"])?;
     add_peer(&mut plain, "HyperQueue", peer.clone());
+    add_peer(&mut plain, "xargs", xargs(commands)?);
     add_peer(&mut stored, "HyperQueue", peer);
     let stored = stored.into_iter();
     plain.extend(stored.map(|(name, value)| (format!("with --state: {name}"), value)));
     Ok(plain)
 }
 
-/// Measures `mesos run` from its start to its end, on a new cluster. The processor time includes the commands.
-fn own(side: Side<'_>, commands: usize, agent_flags: &[&str], flags: &[&str]) -> Result<Figures> {
-    let master = Master::start(side)?;
-    let agent = master.start_agent(side.folder, agent_flags)?;
-    let folder = tempfile::tempdir_in(side.folder)?.keep();
-    let file = folder.join("commands");
-    std::fs::write(file, format!("{PROGRAM}\n").repeat(commands))?;
+/// Prepares `mesos run` for a batch of short commands, in a new folder.
+pub(super) fn batch(
+    folder: &Path,
+    master: &Master,
+    commands: usize,
+    at_once: usize,
+) -> Result<Command> {
+    let folder = tempfile::tempdir_in(folder)?.keep();
+    fs::write(
+        folder.join("commands"),
+        format!("{PROGRAM}\n").repeat(commands),
+    )?;
     let mut command = Command::new(std::env::current_exe()?.with_file_name("mesos"));
     command
         .current_dir(folder)
         .args(["run", "--commands=commands"])
         .arg(format!("--master={}", master.address))
-        .arg(format!("--at_most={AT_ONCE}"))
-        .args(flags);
+        .arg(format!("--at_most={at_once}"));
+    Ok(command)
+}
+
+/// Measures the limit of the machine: the same commands without any cluster.
+fn xargs(commands: usize) -> Result<Figures> {
+    let script = format!("seq {commands} | xargs -P{AT_ONCE} -n1 {PROGRAM}");
+    let bench = Process::with_id(std::process::id());
+    let used_before = bench.seconds_of_ended()?;
+    let started = Instant::now();
+    output(Command::new("sh").args(["-c", &script]))?;
+    let seconds = started.elapsed().as_secs_f64();
+    Ok(describe(
+        commands,
+        seconds,
+        bench.seconds_of_ended()? - used_before,
+    ))
+}
+
+/// Measures `mesos run` from its start to its end, on a new cluster. The processor time includes the commands.
+fn own(side: Side<'_>, commands: usize, agent_flags: &[&str], flags: &[&str]) -> Result<Figures> {
+    let master = Master::start(side)?;
+    let agent = master.start_agent(side.folder, agent_flags)?;
+    let mut command = batch(side.folder, &master, commands, AT_ONCE)?;
+    command.args(flags);
     let (leader, agent) = (master.process()?, agent.process());
     let bench = Process::with_id(std::process::id());
     let used = || -> Result<[f64; 4]> {
