@@ -18,9 +18,17 @@ use super::slots::Slot;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Earmarks {
-    by_agent: BTreeMap<AgentId, Vec<Earmark>>,
+    by_agent: BTreeMap<AgentId, Vec<Entry>>,
     urgent: BTreeMap<FrameworkId, BTreeMap<Role, Quantities>>,
     quota: KeptQuota,
+}
+
+#[derive(Debug, Clone)]
+struct Entry {
+    earmark: Earmark,
+    /// The framework's allocation on the agent when the earmark arrived. A launch brings new earmarks, so all beyond
+    /// this is offered.
+    allocated: Quantities,
 }
 
 impl Earmarks {
@@ -30,28 +38,6 @@ impl Earmarks {
         } else {
             self.urgent.insert(message.framework_id, message.needs);
         }
-    }
-
-    /// Returns the free resources that earlier earmarks keep from a claimant, or that all keep from other frameworks.
-    /// The amounts in `spared` stay free in any case. Returns `None` if the agent has no earmarks.
-    pub(super) fn withheld_from(
-        &self,
-        framework: Option<&FrameworkId>,
-        agent: &Agent,
-        spared: &Quantities,
-    ) -> Option<Resources> {
-        let earmarks = self.by_agent.get(&agent.id)?.iter();
-        let mut rest = agent.available().clone();
-        let earlier = earmarks.take_while(|it| Some(&it.framework_id) != framework);
-        for earmark in earlier.filter(|earmark| !earmark.is_quota_only) {
-            let mut missing = super::smaller(rest.quantities() - spared, &earmark.amounts);
-            for resource in &rest.filter(|it| is_claimable(it, &earmark.role)) {
-                let part = Resources::from_iter(part_of(resource, missing.get(resource.name())));
-                missing -= &part.quantities();
-                rest -= part;
-            }
-        }
-        Some(agent.available() - &rest)
     }
 }
 
@@ -84,15 +70,68 @@ impl Allocator {
             self.marks.agent(slot);
         }
         for old in self.earmarks.by_agent.remove(&agent_id).unwrap_or_default() {
-            self.earmarks.quota.remove(&old);
+            self.earmarks.quota.remove(&old.earmark);
         }
         for new in &earmarks {
             self.earmarks.quota.add(new);
         }
         if !earmarks.is_empty() {
-            self.earmarks.by_agent.insert(agent_id, earmarks);
+            let entry = |earmark| Entry {
+                allocated: self.allocation_for(&earmark, &agent_id),
+                earmark,
+            };
+            let entries = earmarks.into_iter().map(entry).collect();
+            self.earmarks.by_agent.insert(agent_id, entries);
         }
         self.held_back.earmarks_changed();
+    }
+
+    fn allocation_for(&self, earmark: &Earmark, agent: &AgentId) -> Quantities {
+        let resources = || {
+            let key = ClientKey {
+                role: self.roles.entries.slot(&earmark.role)?,
+                framework: self.frameworks.slot(&earmark.framework_id)?,
+            };
+            self.agents.get(self.agents.slot(agent)?)?.held(key)
+        };
+        resources().map(Resources::quantities).unwrap_or_default()
+    }
+
+    /// Iterates over the earmarks that keep room on an agent. That of a batch rests while its room is offered, or a batch
+    /// that answers slowly would get all that becomes free meanwhile.
+    fn open_earmarks<'a>(
+        &'a self,
+        agent: &'a AgentId,
+    ) -> impl Iterator<Item = &'a Earmark> + Clone {
+        let is_open = move |entry: &&Entry| {
+            let earmark = &entry.earmark;
+            let offered = || self.allocation_for(earmark, agent) - &entry.allocated;
+            !earmark.is_quota_only && (earmark.is_urgent || !offered().contains(&earmark.amounts))
+        };
+        let entries = self.earmarks.by_agent.get(agent).into_iter().flatten();
+        entries.filter(is_open).map(|entry| &entry.earmark)
+    }
+
+    /// Returns the free resources that earlier earmarks keep from a claimant, or that all keep from other frameworks.
+    /// The amounts in `spared` stay free in any case. Returns `None` if no earmark keeps room on the agent.
+    pub(super) fn withheld_from(
+        &self,
+        framework: Option<&FrameworkId>,
+        agent: &Agent,
+        spared: &Quantities,
+    ) -> Option<Resources> {
+        let mut earmarks = self.open_earmarks(&agent.id).peekable();
+        earmarks.peek()?;
+        let mut rest = agent.available().clone();
+        for earmark in earmarks.take_while(|earmark| Some(&earmark.framework_id) != framework) {
+            let mut missing = super::smaller(rest.quantities() - spared, &earmark.amounts);
+            for resource in &rest.filter(|part| is_claimable(part, &earmark.role)) {
+                let part = Resources::from_iter(part_of(resource, missing.get(resource.name())));
+                missing -= &part.quantities();
+                rest -= part;
+            }
+        }
+        Some(agent.available() - &rest)
     }
 
     /// Returns the part of an offering that leaves claimants their quota, and the amounts that this removes. Returns
@@ -134,7 +173,7 @@ impl Allocator {
             if let Some(agent) = self.agents.slot(id).and_then(|it| self.agents.get(it)) {
                 let wanted = earmarks
                     .iter()
-                    .fold(Quantities::new(), |sum, it| sum + &it.amounts);
+                    .fold(Quantities::new(), |sum, entry| sum + &entry.earmark.amounts);
                 sum += &super::smaller(wanted, agent.headroom());
             }
         }
@@ -152,9 +191,8 @@ impl Allocator {
             let key = slots.map(|(framework, role)| ClientKey { role, framework });
             clients.extend(key.filter(|it| !clients.contains(it)));
         };
-        let all = self.earmarks.by_agent.get(&agent.id).into_iter().flatten();
-        let earmarks = || all.clone().filter(|earmark| !earmark.is_quota_only);
-        for earmark in earmarks() {
+        let earmarks = self.open_earmarks(&agent.id);
+        for earmark in earmarks.clone() {
             add(
                 &earmark.framework_id,
                 self.roles.entries.slot(&earmark.role),
@@ -167,7 +205,7 @@ impl Allocator {
             }
         }
         // A framework may also use its room for its other roles.
-        for Earmark { framework_id, .. } in earmarks() {
+        for Earmark { framework_id, .. } in earmarks {
             let framework = self
                 .frameworks
                 .slot(framework_id)

@@ -133,9 +133,7 @@ impl Allocator {
                 offered = format!("{offered}; {cause}");
             }
         }
-        let earmarked = self
-            .earmarks
-            .withheld_from(Some(&framework.id), agent, &Quantities::new());
+        let earmarked = self.withheld_from(Some(&framework.id), agent, &Quantities::new());
         let earmarked = earmarked.unwrap_or_default().quantities();
         if !earmarked.is_empty() {
             offered = format!(

@@ -272,8 +272,7 @@ impl Allocator {
             Audience::Entitled => (None, &self.unmet_beside_earmarks()),
             Audience::Anyone | Audience::Relieved(_) => (None, &Quantities::new()),
         };
-        self.earmarks
-            .withheld_from(claimant.map(|it| &it.id), agent, spared)
+        self.withheld_from(claimant.map(|it| &it.id), agent, spared)
     }
 
     /// Returns what a role may have of an agent's resources, and the amounts that quota holds back.

@@ -92,25 +92,27 @@ struct Request<'a> {
     name: &'a str,
     claim: &'a Claim,
     history: ClaimHistory,
-    /// Its first hold on each agent, from the plan before this one.
-    held: BTreeMap<&'a AgentId, &'a Hold>,
+    /// Its holds on each agent, from the plan before this one.
+    held: BTreeMap<&'a AgentId, Vec<&'a Hold>>,
     /// The time for which its team must still wait until it preempts for its fair share, if it ever may.
     patience: Option<Duration>,
 }
 
-impl Request<'_> {
+impl<'a> Request<'a> {
     fn may_preempt(&self) -> bool {
         self.claim.urgent && !self.has_wasted_kills()
     }
 
-    /// Returns the time by which a hold on an agent is ranked. A batch's new hold queues behind those that are there.
-    fn since_on(&self, agent: &Agent, now: Duration) -> Duration {
-        let former = self.held.get(agent.id()).map_or(now, |hold| hold.since);
+    fn former(&self, agent: &Agent, index: u32) -> Option<&'a Hold> {
+        self.held.get(agent.id())?.get(index as usize).copied()
+    }
+
+    /// Returns the time by which a hold is ranked. A batch's new hold queues behind those that are there.
+    fn since_on(&self, agent: &Agent, index: u32, now: Duration) -> Duration {
         if self.claim.urgent {
-            self.history.since
-        } else {
-            former
+            return self.history.since;
         }
+        self.former(agent, index).map_or(now, |hold| hold.since)
     }
 
     fn has_wasted_kills(&self) -> bool {
@@ -194,7 +196,7 @@ impl<'a> Planner<'a> {
                 && hold.earmark.framework_id == *id
                 && let Some(request) = requests.get_mut(name)
             {
-                request.held.entry(agent).or_insert(hold);
+                request.held.entry(agent).or_default().push(hold);
                 if ready.is_some_and(|it| it + UNUSED_TIMEOUT <= self.now)
                     && request.history.unused.len() < MAX_CLAIMS
                 {
@@ -315,8 +317,8 @@ impl<'a> Planner<'a> {
             *least = smaller(claim.needs.clone(), least);
         }
 
-        let former = request.held.get(agent.id());
-        let ready = is_ready.then(|| former.and_then(|hold| hold.ready()).unwrap_or(self.now));
+        let former = request.former(agent, 0).and_then(Hold::ready);
+        let ready = is_ready.then(|| former.unwrap_or(self.now));
         let hold = Hold {
             earmark: Earmark {
                 framework_id: self.framework.id().clone(),
@@ -331,7 +333,7 @@ impl<'a> Planner<'a> {
                 ready,
                 timing: choice.timing,
             },
-            since: request.since_on(agent, self.now),
+            since: request.since_on(agent, choice.load, self.now),
         };
         let holds = self.decisions.holds.entry(agent.id().clone());
         holds.or_default().push(hold);

@@ -38,6 +38,39 @@ fn earmarked_resources_go_to_nobody_else() {
     );
 }
 
+// Seeds 49000109 and 49000559 of `teams`.
+#[test]
+fn a_batch_gets_no_further_first_turn_while_its_room_is_offered() {
+    let mut cluster = Cluster::new();
+    cluster.add_framework("poor", &["poor"]);
+    cluster.add_agent("s", "cpus:2");
+    cluster.one_offer();
+    cluster.suppress("poor", &[]);
+    cluster.add_framework("rich", &["rich"]);
+    cluster.add_agent("t", "cpus:8");
+    cluster.one_offer();
+    cluster.revive("poor", &[]);
+    let earmarks = vec![Earmark {
+        framework_id: "rich".into(),
+        role: role("rich"),
+        amounts: amounts("cpus:1"),
+        is_urgent: false,
+        is_quota_only: false,
+    }];
+    let agent_id = "s".into();
+    cluster.tell(UpdateEarmarks { agent_id, earmarks });
+
+    let free = |cluster: &mut Cluster, name| {
+        cluster.recover(&offered(name, name, "s", "cpus:1"), None);
+        cluster.run()
+    };
+    let to = |name| [offered(name, name, "s", "cpus:1")];
+    assert_eq!(free(&mut cluster, "poor"), to("rich"));
+    // It declines, and the room stays its own.
+    assert_eq!(free(&mut cluster, "rich"), to("rich"));
+    assert_eq!(free(&mut cluster, "poor"), to("poor"));
+}
+
 #[test]
 fn urgent_needs_come_before_a_lower_share_where_they_fit() {
     let mut cluster = Cluster::new();

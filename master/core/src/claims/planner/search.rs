@@ -142,8 +142,8 @@ impl<'a> Planner<'a> {
             .map(wanted_and_unused);
         let borrowed = borrowed.filter(|(wanted, it)| shortage.is_none() && it.contains(wanted));
         let is_backfill = borrowed.is_some();
-        let (wanted, unused) =
-            borrowed.unwrap_or_else(|| wanted_and_unused(self.held_for_others(request, agent)));
+        let (wanted, unused) = borrowed
+            .unwrap_or_else(|| wanted_and_unused(self.held_for_others(request, agent, load)));
         let missing = wanted.clone() - &unused - &room.ending;
 
         let is_starved = request.patience == Some(Duration::ZERO) && !request.has_wasted_kills();
@@ -158,7 +158,7 @@ impl<'a> Planner<'a> {
             None
         };
         // Borrowed room doesn't count as collected in the next plan.
-        let former = request.held.get(agent.id()).copied();
+        let former = request.former(agent, 0);
         let is_held = former.is_some_and(|hold| hold.timing() != Timing::Backfill);
         let collects = is_held && load == 0;
         let mut timing = Timing::Unknown;
@@ -236,18 +236,17 @@ impl<'a> Planner<'a> {
         })
     }
 
-    /// Returns the sum of the other frameworks' holds on an agent that come before a claim.
-    fn held_for_others(&self, request: &Request<'_>, agent: &Agent) -> Quantities {
+    /// Returns the sum of the other frameworks' holds on an agent that come before a claim's next task.
+    fn held_for_others(&self, request: &Request<'_>, agent: &Agent, load: u32) -> Quantities {
         let id = self.framework.id();
         let precedence = Precedence::of_claim(request.claim.urgent);
-        let new = (precedence, request.since_on(agent, self.now));
-        let former = request.held.get(agent.id()).copied();
+        let new = (precedence, request.since_on(agent, load, self.now));
+        let former = request.former(agent, load);
         let own = (former.filter(|it| it.timing() != Timing::Backfill)).map_or(new, Hold::rank);
-        let holds = self.master.holds.on(agent.id()).iter();
-        let ahead = holds
+        (self.master.holds.on(agent.id()).iter())
             .filter(|hold| hold.earmark.binds(id) && hold.rank() <= own)
-            .filter(|it| it.timing() != Timing::Backfill);
-        ahead.fold(Quantities::new(), |sum, it| sum + &it.earmark.amounts)
+            .filter(|hold| hold.timing() != Timing::Backfill)
+            .fold(Quantities::new(), |sum, hold| sum + &hold.earmark.amounts)
     }
 
     /// Notes whether a claim's team is starved or has its share, by the choices for its first task.

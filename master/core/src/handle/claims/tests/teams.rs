@@ -328,6 +328,24 @@ fn a_hold_that_has_collected_nothing_is_given_up() {
     assert_eq!(shared.held_cpus(), 0.0);
 }
 
+// Seed 49000131 of `teams`.
+#[test]
+fn a_batchs_further_hold_queues_behind_that_of_another_team() {
+    let mut shared = Shared::new(&[]);
+    shared.world.master.weights.insert(role("lab"), 4.0);
+    shared.run_batch("shop", 4);
+    let lab = shared.framework_in("lab");
+    let blog = shared.framework_in("blog");
+    for (batch, role, count) in [(&lab, "lab", 1), (&blog, "blog", 1), (&lab, "lab", 2)] {
+        shared.services = batch.clone();
+        let work = json!({"needs": {"cpus": 1.2}, "role": role, "count": count});
+        shared.claim(&json!({"claims": {"work": work}}), 2);
+    }
+    let holds = shared.world.master.holds.iter();
+    let order: Vec<_> = holds.map(|(_, hold)| &hold.earmark.framework_id).collect();
+    assert_eq!(order, [&lab, &blog, &lab]);
+}
+
 #[test]
 fn an_old_claims_new_hold_queues_behind_the_holds_that_are_there() {
     let mut shared = Shared::new(&[]);
