@@ -54,6 +54,8 @@ pub(crate) struct Cluster {
     pub(crate) loses_calls: bool,
     /// Whether requests for the status of tasks are lost.
     pub(crate) loses_questions: bool,
+    /// Whether requests for the list of agents are lost.
+    pub(crate) loses_lists: bool,
     /// The executor of each task of a group.
     pub(crate) executors: BTreeMap<String, ExecutorInfo>,
     /// The attribute `zone` of each agent that has one.
@@ -199,6 +201,7 @@ impl Cluster {
             is_silent: false,
             loses_calls: false,
             loses_questions: false,
+            loses_lists: false,
             executors: BTreeMap::new(),
             inputs: VecDeque::from([Input::Subscribed("F".into())]),
             zones: BTreeMap::new(),
@@ -643,6 +646,7 @@ impl Cluster {
                     gone: self.gone.clone(),
                 }));
             }
+            Effect::ListAgents if self.loses_lists => {}
             Effect::ListAgents => {
                 let agent = |id: &String| get_agents::Agent {
                     agent_info: AgentInfo {

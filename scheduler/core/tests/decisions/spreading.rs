@@ -1,9 +1,11 @@
 //! Instances stay spread over agents and zones, whatever is offered or fails.
 
+use model::{Resources, Role};
 use scheduler_core::request::{AfterKill, Change, Request};
 use scheduler_core::spec::{Constraint, Kind, Operator, Spec};
 
 use crate::cluster::{Cluster, name, put, service};
+use crate::gates::force;
 use crate::rollouts::checked;
 
 /// Returns a cluster with an agent in each of these zones.
@@ -82,6 +84,39 @@ fn instances_spread_while_one_agent_is_offered_at_a_time() {
     cluster.offers_one_agent = true;
     cluster.deploy(put("web", service("one", 6, |_| {})));
     assert_eq!(cluster.agents(), ["a0", "a0", "a1", "a1", "a2", "a2"]);
+}
+
+/// Scales a service to `count` instances after the last list of agents has shown them all full.
+fn scale_after_a_full_list(cluster: &mut Cluster, spec: Spec, count: u32) {
+    let empty = cluster.free.clone();
+    for free in cluster.free.values_mut() {
+        *free = Resources::parse("mem:1", &Role::any()).unwrap();
+    }
+    cluster.start(put("web", spec));
+    cluster.pass(10);
+    cluster.loses_lists = true;
+    force(cluster, vec![Change::Scale(name("web"), 0)]);
+    cluster.pass(60);
+
+    cluster.free = empty;
+    cluster.offers_one_agent = true;
+    cluster.deploy(Change::Scale(name("web"), count));
+}
+
+// Seed 49000124 of `teams`.
+#[test]
+fn instances_spread_although_an_old_list_of_agents_shows_a_full_cluster() {
+    let mut cluster = Cluster::new(3);
+    scale_after_a_full_list(&mut cluster, service("one", 1, |_| {}), 3);
+    assert_eq!(cluster.agents(), ["a0", "a1", "a2"]);
+}
+
+// Seed 49000285 of `teams`.
+#[test]
+fn instances_reach_a_zone_that_an_old_list_of_agents_shows_full() {
+    let mut cluster = zoned("xxy");
+    scale_after_a_full_list(&mut cluster, spread(1, None), 2);
+    assert_eq!(zones(&cluster), "xy");
 }
 
 #[test]

@@ -212,7 +212,7 @@ impl<'a> RoleOffers<'a> {
                 retry_at(time, turn);
             }
             self.avoid_broken_agents(&mut placing, failures, workload, turn);
-            self.spread(launcher, &mut placing, name, demand, turn);
+            self.spread(launcher, &mut placing, workload, demand, turn);
         }
 
         if let Some(waiting) = launcher.store.waiting_mut(name) {
@@ -229,13 +229,19 @@ impl<'a> RoleOffers<'a> {
     /// Returns whether a launch must wait for a recent list of agents. The first launch with a group's volume decides
     /// the agent of all workloads that share the volume.
     fn awaits_list(&self, state: &State, workload: &Workload, task: &Task) -> bool {
-        let since = workload.waiting.as_ref().map(|it| it.since);
-        let is_old = match self.agents.list_state() {
+        self.is_list_old(workload)
+            && task.has_group_volumes()
+            && state.pinned_by(workload, task).is_none()
+    }
+
+    /// Returns whether the list of agents is missing, or from long before a workload began to wait.
+    fn is_list_old(&self, workload: &Workload) -> bool {
+        let since = workload.waiting.as_ref().map(|waiting| waiting.since);
+        match self.agents.list_state() {
             ListState::Pending => true,
             ListState::Available => Some(self.agents.listed() + LIST_AGE) < since,
             ListState::Refused => false,
-        };
-        is_old && task.has_group_volumes() && state.pinned_by(workload, task).is_none()
+        }
     }
 
     /// Keeps a job off broken agents for a while. On a full cluster only those have room, so it would never claim any.
@@ -270,19 +276,22 @@ impl<'a> RoleOffers<'a> {
         &mut self,
         launcher: &mut Launcher<'_>,
         placing: &mut Placing<'_>,
-        name: &Name,
+        workload: &Workload,
         demand: &mut Demand,
         turn: &mut Turn<'_, '_>,
     ) {
+        let is_list_old = self.is_list_old(workload);
         let (agents, revision, wait) = (self.agents, &demand.revision, &mut demand.spread_wait);
         let (task, list) = (&revision.spec.task, agents.list_state());
         let may_wait = wait.has_time_left(turn.now);
+        // The batches that filled an agent at the time of an old list may have ended.
+        let may_fit = |known: &KnownAgent| (may_wait && is_list_old) || known.has_room(task);
         let has_groups = placing.constraints.has_groups();
         let mut count = demand.launches.len();
         if has_groups && count > 0 && list == ListState::Available {
             let usable = agents
                 .all_usable()
-                .map(|it| (&*it.agent, it.has_room(task)));
+                .map(|known| (&*known.agent, may_fit(known)));
             placing.limit_groups(usable, may_wait);
         } else if has_groups && may_wait && list == ListState::Pending {
             // Only the list tells which groups of a `GROUP_BY` there are.
@@ -305,7 +314,7 @@ impl<'a> RoleOffers<'a> {
         let best_elsewhere = |placing: &Placing<'_>| match list {
             _ if !may_wait => None,
             ListState::Pending => Some(Rank::default()),
-            _ => best_rank(agents.all_usable().filter(may_offer_more), task, placing),
+            _ => best_rank(agents.all_usable().filter(may_offer_more), may_fit, placing),
         };
         let mut placed = 0;
         placing.spread(count, &mut self.candidates, best_elsewhere, |index| {
@@ -315,7 +324,7 @@ impl<'a> RoleOffers<'a> {
             if agents.is_draining(&room.agent.id) {
                 return Err(Shortage::Maintenance);
             }
-            launcher.launch_new(name, revision, launch, room, turn)?;
+            launcher.launch_new(&workload.name, revision, launch, room, turn)?;
             used.borrow_mut().insert(index);
             placed += 1;
             Ok(())
@@ -340,7 +349,7 @@ impl<'a> RoleOffers<'a> {
 /// Returns the rank of the best of `agents` that could take a task.
 fn best_rank<'a>(
     agents: impl Iterator<Item = &'a KnownAgent>,
-    task: &Task,
+    may_fit: impl Fn(&KnownAgent) -> bool,
     placing: &Placing<'_>,
 ) -> Option<Rank> {
     let mut best = None;
@@ -348,7 +357,7 @@ fn best_rank<'a>(
         let rank = placing.rank(&known.agent);
         if best.is_none_or(|best| rank < best)
             && placing.constraints.allow(&known.agent)
-            && known.has_room(task)
+            && may_fit(known)
         {
             best = Some(rank);
         }
