@@ -406,7 +406,7 @@ impl BatchActor for Leader {
     fn take_writes(&mut self, context: &mut Context<'_, Self>) -> Option<Vec<Write>> {
         let writes = self.core.take_writes();
         let must_renew = self.renewal_time().is_some_and(|it| context.now() >= it);
-        // A leader that was replaced without noticing would kill its successor's tasks as unknown, or take them out of
+        // A leader that was replaced without noticing could kill tasks that its successor keeps, or take them out of
         // their networks.
         let may_harm = self.batch.effects().iter().any(|effect| match effect {
             Effect::UpdateNetworks(_, update) => !update.changes.is_empty(),

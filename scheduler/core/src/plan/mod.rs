@@ -89,6 +89,8 @@ pub(crate) enum Wait {
     For(Name),
     /// An image has to be found first. The text says how far that is.
     Image(String),
+    /// The agents have to tell a new leader which runs they have had.
+    Agents,
     /// A job has not succeeded. The text says why.
     Failed(String),
 }
@@ -203,11 +205,13 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
             (Some(Obstacle::Dependency(other.clone())), own.progress)
         }
         Some(Wait::Image(progress)) => (Some(Obstacle::Image(progress.clone())), own.progress),
+        Some(Wait::Agents) => (Some(Obstacle::AskingAgents), own.progress),
         _ if is_unserved => (None, Progress::Ongoing),
         _ => (None, own.progress),
     };
     let watches_cluster = own.watches_cluster
         || !launch.is_empty()
+        || matches!(situation.wait, Some(Wait::Agents))
         || workload.rebalance.is_some()
         || situation.unknown.has_tasks_of(workload)
         // An instance that stops on its volumes claims what its successor needs.

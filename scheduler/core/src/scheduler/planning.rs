@@ -140,7 +140,10 @@ impl Scheduler {
         runs::advance(store, &self.agents, name, turn);
         volumes::discard_wiped(store, name, turn.now);
         images::release_files(store, &mut self.images, name);
-        let mut wait = rollouts::start_unless_waiting(store, name, turn.now);
+        // A run that is added before the agents have answered may get the number of a lost one.
+        let may_add_runs =
+            !self.memories.is_asking() && store.doubt().is_none_or(|doubt| doubt.unheard.is_some());
+        let mut wait = rollouts::start_unless_waiting(store, name, may_add_runs, turn.now);
         if let Some(Wait::Image(progress)) = &mut wait {
             self.images.progress(name).clone_into(progress);
         }

@@ -7,7 +7,7 @@ use messages::v1::TaskState;
 use messages::v1::task_status::Reason;
 use scheduler_core::records::Records;
 use scheduler_core::request::{Refusal, Request};
-use scheduler_core::spec::{Job, Trigger};
+use scheduler_core::spec::{After, Job, Trigger};
 use scheduler_core::state::{JobTrouble, Obstacle, RunResult};
 
 use crate::cluster::{Cluster, job, name, put, service};
@@ -394,4 +394,34 @@ fn a_triggered_run_does_not_get_the_number_of_a_lost_one() {
     restore(cluster, export);
     trigger(cluster, "job");
     assert_eq!(starts(cluster, "job"), [1, 2, 3, 4]);
+}
+
+// Seed 48000928 of `teams`, and seed 47000416 of `shared`.
+#[test]
+fn a_deployments_run_does_not_get_the_number_of_a_lost_one() {
+    let version = |retries| {
+        let settings = Job {
+            retries,
+            trigger: Trigger::Deploy(After::default()),
+            ..Job::default()
+        };
+        put("job", job("work", settings))
+    };
+    for is_marked in [true, false] {
+        let cluster = &mut Cluster::with_addresses(2);
+        cluster.deploy(version(0));
+        let export = cluster.records.clone();
+        cluster.deploy(version(1));
+        if is_marked {
+            restore_records(cluster, export);
+        } else {
+            cluster.records = export;
+        }
+        cluster.loses_recalls = true;
+        cluster.restart_after(Duration::from_secs(1));
+        cluster.start(version(2));
+        cluster.loses_recalls = false;
+        cluster.pass(60);
+        assert_eq!(starts(cluster, "job"), [1, 2, 3], "{is_marked}");
+    }
 }

@@ -48,7 +48,8 @@ pub(crate) fn apply(store: &mut Store, mut edits: Edits, turn: &mut Turn<'_, '_>
         turn.publish(Event::Defined(name, revision));
     }
     for name in names {
-        rollouts::start_unless_waiting(store, &name, turn.now);
+        // The next plan adds the runs.
+        rollouts::start_unless_waiting(store, &name, false, turn.now);
     }
 }
 

@@ -15,7 +15,12 @@ use crate::state::{Gates, Outcome, Stage, Workload};
 use crate::{Name, Timestamp};
 
 /// Begins the rollout of a workload that waits, or returns why it can't begin.
-pub(crate) fn start_unless_waiting(store: &mut Store, name: &Name, now: Timestamp) -> Option<Wait> {
+pub(crate) fn start_unless_waiting(
+    store: &mut Store,
+    name: &Name,
+    may_add_runs: bool,
+    now: Timestamp,
+) -> Option<Wait> {
     let workload = store.workloads.get(name)?;
     let Stage::Waiting { since, .. } = workload.stage else {
         // The runs of a job that no deployment runs only wait for its image.
@@ -40,6 +45,11 @@ pub(crate) fn start_unless_waiting(store: &mut Store, name: &Name, now: Timestam
         }
     }
     let workload = store.workloads.get(name).cloned()?;
+    let needs_run =
+        current.spec.runs_on_deploy() || workload.gates.jobs.values().any(Option::is_none);
+    if needs_run && !may_add_runs {
+        return Some(Wait::Agents);
+    }
     if let Some(wait) = start_jobs(store, &workload, now) {
         return Some(wait);
     }
