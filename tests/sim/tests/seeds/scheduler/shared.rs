@@ -1,7 +1,8 @@
 //! The scheduler's seeds with rivals: batches and other frameworks fill the cluster. All rules apply.
 
 use master_core::allocator::messages::{UpdateEarmarks, UpdateUrgentNeeds};
-use messages::internal::{KillTaskMessage, RunTaskMessage};
+use messages::internal::{KillTaskMessage, RunTaskMessage, StatusUpdateMessage};
+use messages::v1::TaskState;
 
 use super::plan::Plan;
 use super::{cluster, rivals};
@@ -73,6 +74,19 @@ fn preempts_anything(seam: Seam<'_>, _: &mut Memory) -> Fate {
     Passes
 }
 
+/// A batch hears that its finished commands are gone, and repeats them.
+fn loses_successes(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    if let Seam::Message(_, message) = seam
+        && let Some(StatusUpdateMessage { update, .. }) = message.downcast_mut()
+        && rivals::is_rival(&update.status.task_id.value)
+        && update.status.state() == TaskState::TaskFinished
+    {
+        update.status.set_state(TaskState::TaskGone);
+        update.set_latest_state(TaskState::TaskGone);
+    }
+    Passes
+}
+
 /// Returns whether long tasks of rivals can fill the scheduler's quota, but not the cluster.
 fn lacks_only_quota(plan: &Plan) -> bool {
     let mut rivals = plan.rivals.iter();
@@ -84,11 +98,12 @@ fn lacks_only_quota(plan: &Plan) -> bool {
 fn planted_bugs_are_found() {
     type Suits = fn(&Plan) -> bool;
     // Each search starts at a seed that has found the bug.
-    let bugs: [(Bug, &str, u64, Suits); 4] = [
+    let bugs: [(Bug, &str, u64, Suits); 5] = [
         (holds_no_room, "room", 26, |it| !it.shares_quota()),
         (preempts_nothing, "room", 296, |it| !it.shares_quota()),
         (preempts_nothing, "room", 486, lacks_only_quota),
         (preempts_anything, "preemption", 2, |_| true),
+        (loses_successes, "preemption", 2, |_| true),
     ];
     let found = crate::in_parallel(&bugs, |(bug, rule, first, suits)| {
         let mut calm = (*first..*first + 2000)

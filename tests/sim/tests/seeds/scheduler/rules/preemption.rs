@@ -24,6 +24,8 @@ pub struct Preemption {
     /// The commands whose latest task was preempted.
     preempted: BTreeSet<String>,
     finished: BTreeSet<String>,
+    /// The finished tasks whose agents have yet to report that, by their containers.
+    unreported: BTreeMap<String, TaskId>,
     /// The preemptions that no launch has followed yet, with their times.
     unused: BTreeMap<TaskId, Duration>,
     ended_batches: usize,
@@ -38,6 +40,14 @@ pub(super) fn command_of(task: &TaskId) -> String {
 }
 
 impl Preemption {
+    fn check_success(&mut self, container: &str, task: &TaskId, truth: &Truth) -> Option<String> {
+        self.unreported.insert(container.to_owned(), task.clone());
+        let limits = [(!truth.is_calm_since(Duration::ZERO), Limit::Unconfirmed)];
+        let is_repeated = !self.finished.insert(command_of(task));
+        (is_repeated && truth.violates("preemption", true, &limits))
+            .then(|| format!("{task} is the second to finish its command"))
+    }
+
     fn check_kill(&mut self, task: &TaskId, truth: &Truth) -> Option<String> {
         let (agent, is_preemptible) = self.tasks.remove(task)?;
         // A batch kills a task that it has given up.
@@ -75,14 +85,21 @@ impl Rule for Preemption {
             // A move makes room for the volumes and reservations on its destination.
             Event::Requested(Some(_), request) if request.creates.is_some() => self.unused.clear(),
             Event::Said {
+                container,
                 task,
                 state: TaskState::TaskFinished,
                 ..
-            } if is_rival(task.as_str()) && !self.finished.insert(command_of(task)) => {
-                let limits = [(!truth.is_calm_since(Duration::ZERO), Limit::Unconfirmed)];
-                return truth
-                    .violates("preemption", true, &limits)
-                    .then(|| format!("{task} is the second to finish its command"));
+            } if is_rival(task.as_str()) => return self.check_success(container, task, truth),
+            Event::Fact(Fact::SuccessReported(task)) => {
+                self.unreported.retain(|_, other| other != task)
+            }
+            // A fault has killed the container, and nobody can know that its command had ended.
+            Event::Exited {
+                container,
+                how: "killed",
+            } => {
+                let task = self.unreported.remove(container)?;
+                self.finished.remove(&command_of(&task));
             }
             Event::Fact(Fact::BatchEnded(failed)) => {
                 self.ended_batches += 1;
