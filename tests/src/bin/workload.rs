@@ -137,6 +137,10 @@ impl Scheduler for Workload {
         for offer in offers {
             self.reconcile(&offer.agent_id, driver);
             let mut room = Room::of(&offer, &Role::any());
+            // The tasks may become a group, whose executor needs room too.
+            if self.launches.is_some() && room.take(&executor_resources()).is_none() {
+                continue;
+            }
             let agent = &offer.agent_id.value;
             let is_here = |(id, on): &(&String, &String)| id.starts_with("short") && *on == agent;
             let short = self.running.iter().filter(is_here).count();
@@ -235,19 +239,22 @@ fn in_network(container: ContainerInfo) -> ContainerInfo {
     }
 }
 
+fn executor_resources() -> Resources {
+    Resources::parse("cpus:0.1;mem:32;disk:1", &Role::any()).unwrap_or_default()
+}
+
 fn group(
     number: usize,
     tasks: Vec<TaskInfo>,
     container: Option<ContainerInfo>,
     framework_id: Option<FrameworkId>,
 ) -> Operation {
-    let resources = Resources::parse("cpus:0.1;mem:32;disk:1", &Role::any());
     let executor = ExecutorInfo {
         r#type: Some(executor_info::Type::Default.into()),
         executor_id: ExecutorId {
             value: format!("group-{number}"),
         },
-        resources: resources.unwrap_or_default().to_proto(),
+        resources: executor_resources().to_proto(),
         container,
         framework_id,
         ..ExecutorInfo::default()
