@@ -93,14 +93,9 @@ async fn a_missing_fetcher_is_told() {
         value: "a".into(),
         ..Default::default()
     }];
-    let helper = tempfile::tempdir().unwrap();
-    fs::copy(
-        tests::process::program("mesos-containerizer"),
-        helper.path().join("mesos-containerizer"),
-    )
-    .unwrap();
-    let isolators = isolators("posix/mem");
-    let without = Fixture::with(helper.path().to_path_buf(), isolators);
+    let helpers = with_fetcher("");
+    fs::remove_file(helpers.join("mesos-fetcher")).unwrap();
+    let without = Fixture::with(helpers, isolators("posix/mem"));
     let error = without
         .containerizer
         .launch(config)
