@@ -241,4 +241,6 @@ pub struct Termination {
     pub message: Option<String>,
     /// Resources whose limit was exceeded.
     pub limited_resources: Vec<v1::Resource>,
+    /// Whether a restart of the machine has ended the container.
+    pub reboot: bool,
 }

@@ -40,11 +40,11 @@ pub enum Cause {
     Invalid,
     /// Its agent could not start it.
     Launch,
-    /// Its executor has ended first. A crash of the machine does that, and so can the command.
+    /// Its executor has ended first, which the command can cause.
     Executor,
     /// The master has killed it for a more urgent task.
     Preemption,
-    /// A drain, a lost agent or a lost launch.
+    /// A drain, a reboot, a lost agent or a lost launch.
     Cluster,
     /// The master only repeats the state. The agent's own update has the cause, and follows unless that agent is lost.
     Untold,
@@ -78,6 +78,9 @@ pub struct Details {
     /// Set if the end tells the master something about the task's executor.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub executor: Option<ExecutorFate>,
+    /// Whether a restart of the machine has ended the task.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub reboot: bool,
 }
 
 /// The end of a process.
@@ -131,8 +134,12 @@ impl TaskEnd {
         } else if status.source() != Source::Agent {
             details.executor = None;
         }
+        let cause = match cause(status, reason) {
+            Cause::Executor if details.reboot => Cause::Cluster,
+            cause => cause,
+        };
         Self {
-            cause: cause(status, reason),
+            cause,
             stage: launch_stage(status, reason, details.limit),
             details,
         }
@@ -351,6 +358,19 @@ mod tests {
         };
         sent.add_to(&mut status.labels);
         assert_eq!(TaskEnd::of(&status).details, sent);
+    }
+
+    #[test]
+    fn a_reboot_is_no_fault_of_the_executor() {
+        for (reboot, cause) in [(false, Cause::Executor), (true, Cause::Cluster)] {
+            let mut status = failed(Some(Reason::ExecutorTerminated), "");
+            let details = Details {
+                reboot,
+                ..Details::of_executor(ExecutorFate::Gone)
+            };
+            details.add_to(&mut status.labels);
+            assert_eq!(TaskEnd::of(&status).cause, cause);
+        }
     }
 
     #[test]

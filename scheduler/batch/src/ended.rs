@@ -42,9 +42,9 @@ pub(crate) enum Cause {
     Command,
     /// The agent, which could not start it.
     Launch,
-    /// The executor, which ended first. A crash of the machine does that, and so can the command.
+    /// The executor, which ended first. The command can cause that.
     Executor,
-    /// The cluster: a drain, a lost agent or a lost launch.
+    /// The cluster: a drain, a reboot, a lost agent or a lost launch.
     Cluster,
 }
 

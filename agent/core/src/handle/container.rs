@@ -298,6 +298,7 @@ impl Verdict {
         Self {
             details: Details {
                 limit,
+                reboot: termination.is_some_and(|termination| termination.reboot),
                 ..Details::of_executor(ExecutorFate::Gone)
             },
             state: termination

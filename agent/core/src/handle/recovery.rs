@@ -278,7 +278,7 @@ impl Agent {
             return;
         };
         let dropped = task::dropped_state(&framework.info);
-        let cause = if self.is_rebooted { REBOOTED } else { ENDED };
+        let reboot = self.is_rebooted;
         let Some(executor) = self.executor_mut(framework_id, executor_id) else {
             return;
         };
@@ -288,7 +288,8 @@ impl Agent {
         {
             termination.clone_from(limitation);
         } else if executor.ever_sent_task {
-            termination.message = Some(cause.to_owned());
+            termination.message = Some(if reboot { REBOOTED } else { ENDED }.to_owned());
+            termination.reboot = reboot;
         } else {
             executor.pending_termination = Some(PendingTermination {
                 state: dropped,

@@ -63,6 +63,7 @@ impl Details {
                 "Cannot find executor" => Some(ExecutorFate::MissedTask),
                 _ => None,
             },
+            reboot: false,
         }
     }
 }

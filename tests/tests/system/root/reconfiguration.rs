@@ -63,6 +63,8 @@ fn tasks_learn_of_a_reboot() {
     let failed = scheduler.wait_for_state("t", "TASK_FAILED");
     let message = failed["message"].as_str().unwrap();
     assert!(message.contains("machine was restarted"), "{message}");
+    let end = failed["labels"]["labels"][0]["value"].as_str().unwrap();
+    assert!(end.contains(r#""reboot":true"#), "{end}");
 }
 
 #[test]
