@@ -22,6 +22,7 @@ use model::Role;
 use model::task_state::TaskStateExt as _;
 use runtime::http::{Help, Request, Responder, Response};
 use runtime::{Actor, Context, Declaration, Timer};
+use scheduler_batch::refuse_offers_without_cpus;
 use tokio::sync::{mpsc, oneshot, watch};
 use tracing::{error, info, warn};
 
@@ -140,6 +141,10 @@ impl<P: Plan> Framework<P> {
         scheduler.framework_info.labels = Some(state.labels());
         if P::IS_BATCH {
             scheduler.acknowledgements = Acknowledgements::Explicit;
+            if (state.plan.needs().iter()).all(|needs| !needs.resources().scalar("cpus").is_zero())
+            {
+                refuse_offers_without_cpus(&mut scheduler.framework_info, &role);
+            }
         }
         let (over, told) = oneshot::channel();
         let framework = Self {

@@ -25,5 +25,5 @@ pub mod template;
 
 pub use commands::Commands;
 pub use ended::{Circumstances, DETAILS_TIMEOUT, Ended, is_end_without_details};
-pub use needs::{Needs, Run, Tally};
+pub use needs::{Needs, Run, Tally, refuse_offers_without_cpus};
 pub use tasks::{Task, Tasks};

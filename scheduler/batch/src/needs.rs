@@ -1,6 +1,9 @@
 //! The things that a plan tells its framework: what to run, and how far it is.
 
-use messages::v1::{CommandInfo, Offer, Resource, TaskId, TaskInfo};
+use messages::v1::offer_filters::{MinAllocatableResources, ResourceQuantities};
+use messages::v1::{
+    CommandInfo, FrameworkInfo, Offer, OfferFilters, Resource, TaskId, TaskInfo, value,
+};
 use model::batch::Progress;
 use model::resources::advice;
 use model::{Resources, Role};
@@ -77,6 +80,20 @@ impl Needs {
     pub fn resources(&self) -> &Resources {
         &self.resources
     }
+}
+
+/// Asks the master for no offers without CPUs. Until they are declined, their memory and disk would count as the
+/// batch's share, and cost it its turn.
+pub fn refuse_offers_without_cpus(info: &mut FrameworkInfo, role: &Role) {
+    let any_cpus = ResourceQuantities {
+        quantities: [("cpus".to_owned(), value::Scalar { value: 0.001 })].into(),
+    };
+    let filters = OfferFilters {
+        min_allocatable_resources: Some(MinAllocatableResources {
+            quantities: vec![any_cpus],
+        }),
+    };
+    info.offer_filters.insert(role.to_string(), filters);
 }
 
 impl TryFrom<String> for Needs {

@@ -90,8 +90,8 @@ pub(super) async fn explain_offers(
         let (minimum, max_rows) = match demand {
             Some(demand) if demand.role != role.role => continue,
             Some(demand) => (vec![demand.resources.clone()], MAX_DEMAND_ROWS),
-            None if role.minimum.is_empty() => (needs.clone(), usize::MAX),
-            None => (role.minimum, usize::MAX),
+            None if needs.is_empty() => (role.minimum, usize::MAX),
+            None => (needs.clone(), usize::MAX),
         };
         let role = RoleExplanation { minimum, ..role };
         text.push_str(&explain_role(&role, &names, max_rows)?);

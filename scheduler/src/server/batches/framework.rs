@@ -19,6 +19,7 @@ use model::task_state::TaskStateExt as _;
 use model::{AgentId, FrameworkId, TaskId, teams};
 use runtime::{Actor, Context, Declaration, Node, Pid, local_message};
 use scheduler_batch::host::{Call, FrameworkEvent, PoolKey, Rest};
+use scheduler_batch::refuse_offers_without_cpus;
 use scheduler_core::backend::Backend as _;
 use tracing::debug;
 
@@ -102,6 +103,10 @@ impl Settings {
             ..FrameworkInfo::default()
         };
         hosted::mark_hosted(&mut info.labels);
+        // Only a team's commands must have CPUs.
+        if team.is_some() {
+            refuse_offers_without_cpus(&mut info, &pool.role);
+        }
         if pool.is_confined {
             info.user = team.map_or_else(|| teams::DEFAULT_USER.to_owned(), teams::user);
             hosted::ask_for_confinement(&mut info.labels);
