@@ -33,6 +33,14 @@ pub const MAX_CLAIMS: usize = 1000;
 /// Maximum size of [`Claims`] as JSON.
 pub const MAX_CLAIMS_BYTES: usize = 8 << 20;
 
+/// Time for a task's launch and kill, beside its time limit.
+const BACKFILL_MARGIN: Duration = Duration::from_secs(10);
+
+/// Returns whether a task with a time limit may borrow room that is held for a start after `delay`.
+pub fn may_backfill(limit: Duration, delay: Duration) -> bool {
+    limit.saturating_add(BACKFILL_MARGIN) <= delay
+}
+
 /// All claims of a framework. They replace its former ones.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use messages::v1::Offer;
-use model::claims::{AgentSet, Claim, Claims};
+use model::claims::{AgentSet, Claim, Claims, may_backfill};
 use model::{Quantities, Role};
 
 use super::Call;
@@ -24,9 +24,6 @@ const MAX_CLAIMED: usize = 100;
 
 /// Time for which a batch has run nothing before room is held for it.
 const HOLD_DELAY: Duration = Duration::from_secs(5);
-
-/// Time for the launch and the kill of a command that borrows held room, beside its time limit.
-const BACKFILL_MARGIN: Duration = Duration::from_secs(10);
 
 type Batches = BTreeMap<BatchId, Batch>;
 
@@ -54,11 +51,8 @@ impl Hold {
 
     /// Returns whether a batch must leave the room: it has other needs, and its commands may not end in time.
     pub(super) fn binds(&self, batch: &Batch, now: Duration) -> bool {
-        let length = batch.commands.max_task_time();
-        let end = length.map(|it| it.saturating_add(now + BACKFILL_MARGIN));
-        let ends_in_time = end
-            .zip(self.starts_by)
-            .is_some_and(|(end, start)| end <= start);
+        let ends_in_time = (batch.commands.max_task_time().zip(self.starts_by))
+            .is_some_and(|(limit, start)| may_backfill(limit, start.saturating_sub(now)));
         self.class != batch.header.needs.text() && !ends_in_time
     }
 

@@ -5,13 +5,12 @@
 use std::time::Duration;
 
 use model::Quantities;
+use model::claims::may_backfill;
+use runtime_core::Time;
 
 use super::{Planner, Request};
 use crate::agents::Agent;
 use crate::claims::holds::{Precedence, Timing};
-
-/// Time for a task's launch and kill, beside its time limit.
-const BACKFILL_MARGIN: Duration = Duration::from_secs(10);
 
 impl Planner<'_> {
     /// Returns the sum of the holds that stay ahead of a claim, if it may borrow the room of all others on an agent.
@@ -22,13 +21,18 @@ impl Planner<'_> {
     ) -> Option<Quantities> {
         let claim = request.claim;
         let seconds = claim.max_seconds.filter(|_| !claim.urgent)?;
-        let length = Duration::from_secs(seconds.into()) + BACKFILL_MARGIN;
+        let ends_by = |time: Time| {
+            may_backfill(
+                Duration::from_secs(seconds.into()),
+                time.since(self.survey.now),
+            )
+        };
         let (mut ahead, mut borrows) = (Quantities::new(), false);
         let holds = self.master.holds.on(agent.id()).iter();
         for hold in holds.filter(|hold| hold.earmark.binds(self.framework.id())) {
             match hold.timing() {
                 _ if hold.rank().0 <= Precedence::Backfill => ahead += &hold.earmark.amounts,
-                Timing::StartsBy(time) if time.since(self.survey.now) >= length => borrows = true,
+                Timing::StartsBy(time) if ends_by(time) => borrows = true,
                 _ => return None,
             }
         }
