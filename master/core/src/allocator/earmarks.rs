@@ -26,8 +26,8 @@ pub(super) struct Earmarks {
 #[derive(Debug, Clone)]
 struct Entry {
     earmark: Earmark,
-    /// The framework's allocation on the agent when the earmark arrived. A launch brings new earmarks, so all beyond
-    /// this is offered.
+    /// The framework's allocation on the agent when its first earmark arrived, plus its launches since. All beyond this
+    /// is offered.
     allocated: Quantities,
 }
 
@@ -39,6 +39,12 @@ impl Earmarks {
             self.urgent.insert(message.framework_id, message.needs);
         }
     }
+}
+
+/// Returns the sum of those earmarks that have the same owner as `like`.
+fn sum_for<'a>(like: &Earmark, earmarks: impl Iterator<Item = &'a Earmark>) -> Quantities {
+    let own = earmarks.filter(|earmark| earmark.has_owner_of(like));
+    own.fold(Quantities::new(), |sum, earmark| sum + &earmark.amounts)
 }
 
 /// Returns up to `amount` of a resource. Of ranges, these are the first numbers. A set has no parts.
@@ -69,18 +75,26 @@ impl Allocator {
         if let Some(slot) = self.agents.slot(&agent_id) {
             self.marks.agent(slot);
         }
-        for old in self.earmarks.by_agent.remove(&agent_id).unwrap_or_default() {
+        let former = self.earmarks.by_agent.remove(&agent_id).unwrap_or_default();
+        for old in &former {
             self.earmarks.quota.remove(&old.earmark);
         }
         for new in &earmarks {
             self.earmarks.quota.add(new);
         }
         if !earmarks.is_empty() {
-            let entry = |earmark| Entry {
-                allocated: self.allocation_for(&earmark, &agent_id),
-                earmark,
+            let entry = |earmark: &Earmark| {
+                let mut allocated = self.allocation_for(earmark, &agent_id);
+                if let Some(old) = former.iter().find(|old| old.earmark.has_owner_of(earmark)) {
+                    // The master deducts each launch from the earmarks.
+                    let launched = sum_for(earmark, former.iter().map(|old| &old.earmark))
+                        - &sum_for(earmark, earmarks.iter());
+                    allocated = super::smaller(launched + &old.allocated, &allocated);
+                }
+                let earmark = earmark.clone();
+                Entry { earmark, allocated }
             };
-            let entries = earmarks.into_iter().map(entry).collect();
+            let entries = earmarks.iter().map(entry).collect();
             self.earmarks.by_agent.insert(agent_id, entries);
         }
         self.held_back.earmarks_changed();
@@ -112,8 +126,10 @@ impl Allocator {
         entries.filter(is_open).map(|entry| &entry.earmark)
     }
 
-    /// Returns the free resources that earlier earmarks keep from a claimant, or that all keep from other frameworks.
-    /// The amounts in `spared` stay free in any case. Returns `None` if no earmark keeps room on the agent.
+    /// Returns the free resources that the earmarks of others keep from a framework, or `None` if the agent has none.
+    /// The amounts in `spared` stay free in any case.
+    ///
+    /// A later urgent earmark keeps nothing from a claimant, who may need one of its ports.
     pub(super) fn withheld_from(
         &self,
         framework: Option<&FrameworkId>,
@@ -123,15 +139,22 @@ impl Allocator {
         let mut earmarks = self.open_earmarks(&agent.id).peekable();
         earmarks.peek()?;
         let mut rest = agent.available().clone();
-        for earmark in earmarks.take_while(|earmark| Some(&earmark.framework_id) != framework) {
+        let (mut withheld, mut is_later) = (Resources::new(), false);
+        for earmark in earmarks {
+            let is_own = Some(&earmark.framework_id) == framework;
+            is_later |= is_own;
+            let binds = !(is_own || is_later && earmark.is_urgent);
             let mut missing = super::smaller(rest.quantities() - spared, &earmark.amounts);
             for resource in &rest.filter(|part| is_claimable(part, &earmark.role)) {
                 let part = Resources::from_iter(part_of(resource, missing.get(resource.name())));
                 missing -= &part.quantities();
+                if binds {
+                    withheld += &part;
+                }
                 rest -= part;
             }
         }
-        Some(agent.available() - &rest)
+        Some(withheld)
     }
 
     /// Returns the part of an offering that leaves claimants their quota, and the amounts that this removes. Returns

@@ -241,6 +241,11 @@ pub struct Earmark {
 }
 
 impl Earmark {
+    /// Returns whether another earmark is for the same framework and role.
+    pub(crate) fn has_owner_of(&self, other: &Self) -> bool {
+        self.framework_id == other.framework_id && self.role == other.role
+    }
+
     /// Returns whether a framework must leave the amounts on the agent.
     pub(crate) fn binds(&self, framework: &FrameworkId) -> bool {
         self.framework_id != *framework && !self.is_quota_only

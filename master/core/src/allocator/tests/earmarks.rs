@@ -71,6 +71,64 @@ fn a_batch_gets_no_further_first_turn_while_its_room_is_offered() {
     assert_eq!(free(&mut cluster, "poor"), to("poor"));
 }
 
+// Seed 51000105 of `teams`.
+#[test]
+fn a_launch_does_not_renew_the_turn_of_room_that_is_offered_already() {
+    let mut cluster = Cluster::new();
+    cluster.add_framework("poor", &["poor"]);
+    cluster.add_agent("s", "cpus:3");
+    cluster.one_offer();
+    cluster.suppress("poor", &[]);
+    cluster.add_framework("rich", &["rich"]);
+    cluster.add_agent("t", "cpus:8");
+    cluster.one_offer();
+    cluster.revive("poor", &[]);
+    let hold = |cluster: &mut Cluster, text| {
+        let earmarks = vec![Earmark {
+            framework_id: "rich".into(),
+            role: role("rich"),
+            amounts: amounts(text),
+            is_urgent: false,
+            is_quota_only: false,
+        }];
+        let agent_id = "s".into();
+        cluster.tell(UpdateEarmarks { agent_id, earmarks });
+    };
+    let free = |cluster: &mut Cluster| {
+        cluster.recover(&offered("poor", "poor", "s", "cpus:1"), None);
+        cluster.run()
+    };
+    let to = |name| [offered(name, name, "s", "cpus:1")];
+
+    hold(&mut cluster, "cpus:2");
+    assert_eq!(free(&mut cluster), to("rich"));
+    assert_eq!(free(&mut cluster), to("rich"));
+    hold(&mut cluster, "cpus:1");
+    assert_eq!(free(&mut cluster), to("poor"));
+}
+
+// Seed 49000803 of `teams`.
+#[test]
+fn a_small_place_brings_its_owner_none_of_the_room_that_a_batch_holds() {
+    let mut cluster = Cluster::new();
+    let earmark = |name: &str, text| Earmark {
+        framework_id: name.into(),
+        role: role(name),
+        amounts: amounts(text),
+        is_urgent: name == "web",
+        is_quota_only: false,
+    };
+    cluster.tell(UpdateEarmarks {
+        agent_id: "s".into(),
+        earmarks: vec![earmark("web", "cpus:0.5"), earmark("batch", "cpus:3")],
+    });
+    cluster.add_agent("s", "cpus:4");
+    cluster.add_framework("web", &["web"]);
+    assert_eq!(cluster.run(), [offered("web", "web", "s", "cpus:1")]);
+    cluster.add_framework("batch", &["batch"]);
+    assert_eq!(cluster.run(), [offered("batch", "batch", "s", "cpus:3")]);
+}
+
 #[test]
 fn urgent_needs_come_before_a_lower_share_where_they_fit() {
     let mut cluster = Cluster::new();
