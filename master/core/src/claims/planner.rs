@@ -246,7 +246,7 @@ impl<'a> Planner<'a> {
                 continue;
             }
             status.get_or_insert_with(|| self.describe(request, &choice, &allowed));
-            if choice.prospect == Prospect::InTurn {
+            if matches!(choice.prospect, Prospect::Free | Prospect::InTurn) {
                 break;
             }
             self.hold(request, &choice, &allowed);
@@ -350,21 +350,25 @@ impl<'a> Planner<'a> {
         wanted: Quantities,
         is_ready: bool,
     ) {
-        let offers: Vec<_> = self
-            .idle_offers(agent)
-            .map(|it| (it.id(), claimable(it.resources(), role)))
-            .collect();
-        if offers.is_empty() {
+        let mut offers = self.idle_offers(agent).peekable();
+        if offers.peek().is_none() {
             return;
         }
+        let missing = wanted - &self.unoffered(agent, role);
+        for offer in offers {
+            if is_ready || missing.clone() - &claimable(offer.resources(), role) != missing {
+                self.decisions.rescinded.insert(offer.id().clone());
+            }
+        }
+    }
+
+    /// Returns the amounts that a role can claim on an agent, and that neither a task nor an idle offer has.
+    fn unoffered(&self, agent: &Agent, role: &Role) -> Quantities {
         let unused = claimable(agent.total(), role) - &claimable(&agent.total_used(), role);
-        let missing = wanted - &offers.iter().fold(unused, |rest, it| rest - &it.1);
-        let needed = offers
-            .into_iter()
-            .filter(|it| is_ready || missing.clone() - &it.1 != missing);
-        self.decisions
-            .rescinded
-            .extend(needed.map(|it| it.0.clone()));
+        let offers = self.idle_offers(agent);
+        offers.fold(unused, |rest, offer| {
+            rest - &claimable(offer.resources(), role)
+        })
     }
 
     /// Iterates over an agent's offers that other frameworks have not answered in time.

@@ -56,11 +56,6 @@ impl Task {
         Some(Time::from_seconds(start + limit + grace))
     }
 
-    /// Returns whether this master has preempted it.
-    pub(crate) const fn is_preempted(&self) -> bool {
-        matches!(self.preempted, Preempted::Yes(_))
-    }
-
     /// Notes a preemption. Returns the policy for its kill, if the task asks for more than `max_grace`.
     pub(crate) fn mark_preempted(
         &mut self,

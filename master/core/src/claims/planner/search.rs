@@ -14,7 +14,7 @@ use super::{Planner, Request};
 use crate::agents::Agent;
 use crate::allocator::smaller;
 use crate::claims::holds::{Hold, Precedence, Timing};
-use crate::claims::room::{Room, Victim, claimable};
+use crate::claims::room::{Room, Victim};
 
 /// The way in which a task would get its room, the best first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,6 +22,8 @@ pub(super) enum Prospect {
     Ready,
     /// Tasks are being killed already.
     Ending,
+    /// Room is free, so nothing is killed until the allocator has given it away.
+    Free,
     Preempting,
     AfterBatches,
     /// The end of any batch's task frees enough, and the allocator offers that by fair shares. So it needs no hold.
@@ -64,7 +66,9 @@ impl Prospect {
         match self {
             Self::Ready => ClaimState::Ready,
             Self::Ending | Self::Preempting => ClaimState::Clearing,
-            Self::AfterBatches | Self::InTurn | Self::AfterOthers => ClaimState::Waiting,
+            Self::Free | Self::AfterBatches | Self::InTurn | Self::AfterOthers => {
+                ClaimState::Waiting
+            }
         }
     }
 }
@@ -166,18 +170,16 @@ impl<'a> Planner<'a> {
             timing = Timing::Backfill;
             Prospect::Ready
         } else if unused.contains(&wanted) {
-            // Free room is the allocator's, unless the claim has collected it, would kill instead, or is blocked by an offer or a limit.
-            let is_blocked = || {
-                let idle = self
-                    .idle_offers(agent)
-                    .map(|offer| claimable(offer.resources(), &claim.role));
-                !idle
-                    .fold(room.unused.clone(), |rest, offered| rest - &offered)
-                    .contains(&wanted)
-            };
-            let takes_turn = || (is_starved || is_blocked()) && self.is_next(&claim.role, room);
-            (claim.urgent || shortage.is_some() || collects || takes_turn())
-                .then_some(Prospect::Ready)?
+            // Free room is the allocator's, unless the claim has collected it, or is blocked by an offer or a limit. A starved
+            // team also holds room for one task, so that it notices if that room is of no use to it.
+            let is_blocked = || !self.unoffered(agent, &claim.role).contains(&wanted);
+            let tries_room = is_starved && self.held.is_empty();
+            let takes_turn = || (tries_room || is_blocked()) && self.is_next(&claim.role, room);
+            if claim.urgent || shortage.is_some() || collects || takes_turn() {
+                Prospect::Ready
+            } else {
+                (is_starved && !is_blocked()).then_some(Prospect::Free)?
+            }
         } else if (claim.urgent || is_starved && is_held) && missing.is_empty() {
             Prospect::Ending
         } else if victims.is_some() {
@@ -195,13 +197,10 @@ impl<'a> Planner<'a> {
             let collected = collects.then(|| smaller(claim.needs.clone(), &room.unused));
             let collected = collected.unwrap_or_default();
             let rest = awaited.clone() - &self.donated(claim, room, &collected);
-            let has_part = awaited
-                .iter()
-                .any(|(name, _)| !collected.get(name).is_zero());
-            let needs_hold = claim.urgent || has_part || shortage.is_some();
-            if rest.is_empty() && !needs_hold && room.any_end_frees(&claim.needs, &awaited) {
+            let is_small = room.any_end_frees(&claim.needs, &awaited);
+            if rest.is_empty() && is_small && !claim.urgent && shortage.is_none() {
                 Prospect::InTurn
-            } else if rest.is_empty() || is_on_time {
+            } else if rest.is_empty() || is_on_time && !is_small {
                 Prospect::AfterBatches
             } else {
                 (claim.urgent && room.of_others.contains(&rest)).then_some(Prospect::AfterOthers)?

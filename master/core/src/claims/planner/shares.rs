@@ -9,16 +9,17 @@ use model::claims::{Claim, ClaimState};
 use model::{FrameworkId, Quantities, Role};
 
 use super::{Planner, Request};
-use crate::allocator::{Branch, smaller};
+use crate::allocator::Branch;
 use crate::claims::room::{Room, Victim, dying};
 use crate::claims::{Claimant, Purpose};
 use crate::master::Master;
 
+/// The difference up to which two shares are equal.
+const ROUNDING_ERROR: f64 = 1e-9;
+
 #[derive(Default)]
 pub(super) struct Shares {
     branches: BTreeMap<Branch, Account>,
-    /// Whether a preempted task has yet to end.
-    has_victims: bool,
 }
 
 #[derive(Clone, Default)]
@@ -52,7 +53,6 @@ impl Shares {
         for (task, role) in dying(master).filter_map(|task| Some((task, task.role()?))) {
             let amounts = task.resources().scalar_quantities();
             shares.edit(role, task.framework(), |account| account.used -= &amounts);
-            shares.has_victims |= task.is_preempted();
         }
         let holds = master.holds.iter().map(|(_, hold)| hold);
         for hold in holds.filter(|hold| hold.earmark.framework_id != *claimant) {
@@ -120,18 +120,23 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Returns whether no other team with a batch in a room has a greater share than the claimant's.
+    /// Returns whether the claimant's team is at most one task behind each other team with a batch in a room. While it
+    /// has room coming, it must stay starved, or it would give that room up.
     pub(super) fn has_its_share(&self, claim: &Claim, room: &Room<'_>) -> bool {
-        let share = |team: &Branch| self.share(team, &self.shares().account(team).used, room);
+        let used = |team: &Branch| self.shares().account(team).used;
         let mut teams = (room.of_batches.keys()).filter_map(|id| self.rival_teams(claim, id));
-        teams.all(|(own, rival)| share(&own) >= share(&rival))
+        teams.all(|(own, rival)| {
+            self.shares().account(&own).gained.is_empty()
+                && self.share(&own, &(used(&own) + &claim.needs), room)
+                    >= self.share(&rival, &used(&rival), room)
+        })
     }
 
-    /// Returns whether it is a team's turn to preempt: no victim is dying, and no poorer team has waited long enough.
+    /// Returns whether it is a team's turn to preempt: no poorer team has waited long enough.
     pub(super) fn is_next_to_preempt(&self, role: &Role, room: &Room<'_>) -> bool {
         let timeout = self.master.config.fair_share_timeout;
         let overdue = self.master.starvation.overdue(timeout, self.now);
-        !self.shares().has_victims && self.is_poorest(role, overdue, room)
+        self.is_poorest(role, overdue, room)
     }
 
     /// Returns whether it is a team's turn for free room, which the allocator would give it.
@@ -178,7 +183,7 @@ impl<'a> Planner<'a> {
         (victims.iter().all(|victim| can_lose(victim, &lost))).then_some(victims)
     }
 
-    /// Returns whether a victim's team keeps its own share without the `lost` amounts, in whole tasks. It must also stay
+    /// Returns whether a victim's team keeps its own share without the `lost` amounts. It must also stay
     /// richer than the claimant's team is now, so that the allocator would have given that team the room as well.
     fn can_lose(
         &self,
@@ -197,13 +202,10 @@ impl<'a> Planner<'a> {
         let is_modest =
             gained.is_empty() || self.share(&own, &gain, room) <= self.share(&own, &used, room);
         let kept = self.shares().account(&rival).used - &gained - lost;
-        let rounded_up = smaller(victim.amounts.clone(), &claim.needs) + &kept;
-        // As in the allocator's order, the heavier of two teams with equal shares comes first.
-        let rank = |team, amounts| (self.share(team, amounts, room), -self.weight(team));
-        let own_amounts = used + &gained;
+        let kept = self.share(&rival, &kept, room);
         is_modest
-            && rank(&rival, &kept) > rank(&own, &own_amounts)
-            && self.share(&rival, &rounded_up, room) > self.even_share(&rival, room)
+            && kept > self.share(&own, &(used + &gained), room)
+            && kept + ROUNDING_ERROR >= self.even_share(&rival, room)
     }
 
     /// Returns the share that a team and its siblings would have if they divided their room evenly.

@@ -48,6 +48,7 @@ impl Planner<'_> {
                     self.names(agent.killed().map(|it| &it.0))
                 )
             }
+            Prospect::Free => format!("it takes its turn for the free room on {host}"),
             Prospect::Preempting => {
                 let names = self.names(choice.victims.iter().map(|it| it.task.framework()));
                 format!("the master preempts tasks of {names} on {host}")

@@ -98,9 +98,10 @@ fn further_frameworks_of_a_team_collect_nothing_more() {
     assert!(shared.wait_in("lab", 2).is_empty());
 }
 
+// Seed 51000583 of `teams`.
 #[test]
-fn weights_of_teams_count_and_the_heavier_team_wins_a_tie() {
-    for weight in [2.0, 3.0] {
+fn weights_of_teams_count_and_a_victim_keeps_its_whole_share() {
+    for (weight, expected) in [(2.0, 2), (3.0, 3)] {
         let mut shared = Shared::with_shares();
         shared.world.master.weights.insert(role("lab"), weight);
         shared.world.master.config.fair_share_timeout = Duration::ZERO;
@@ -111,7 +112,7 @@ fn weights_of_teams_count_and_the_heavier_team_wins_a_tie() {
             shared.take_over(victim);
             kills += 1;
         }
-        assert_eq!(kills, 3, "{weight}");
+        assert_eq!(kills, expected, "{weight}");
     }
 }
 
@@ -212,44 +213,62 @@ fn a_workflow_waits_once_unless_it_pauses_for_long() {
     }
 }
 
+// Seeds 48000395 and 48000551 of `teams`.
 #[test]
-fn two_teams_together_leave_a_third_its_share() {
+fn two_teams_dont_wait_for_each_others_victims_and_leave_a_third_its_share() {
     let mut shared = Shared::with_shares();
     shared.run_batch("shop", 4);
     let teams = ["lab", "blog"].map(|team| (team, shared.framework_in(team)));
     let mut victims = Vec::new();
     for (team, framework) in teams.iter().cycle().take(120) {
         shared.services = framework.clone();
-        victims.extend(shared.kills_for(team, 1));
-    }
-    assert_eq!(victims.len(), 1, "no team preempts while a victim is dying");
-    shared.services = teams[0].1.clone();
-    shared.take_over(&victims[0]);
-    for (team, framework) in teams.iter().cycle().take(120) {
-        shared.services = framework.clone();
-        for victim in shared.kills_for(team, 1) {
-            shared.take_over(&victim);
-            victims.push(victim);
-        }
+        let kills = shared.kills_for(team, 1).into_iter();
+        victims.extend(kills.map(|victim| (framework, victim)));
     }
     assert_eq!(victims.len(), 2);
+    assert_ne!(victims[0].0, victims[1].0);
+    for (framework, victim) in victims {
+        shared.services = framework.clone();
+        shared.take_over(&victim);
+    }
+    for (team, framework) in teams.iter().cycle().take(120) {
+        shared.services = framework.clone();
+        assert!(shared.kills_for(team, 1).is_empty());
+    }
 }
 
 #[test]
 fn the_poorer_of_two_starved_teams_preempts_first() {
     let mut shared = Shared::with_shares();
     shared.run_batch("shop", 4);
-    let [lab, blog] = ["lab", "blog"].map(|team| shared.framework_in(team));
-    shared.world.master.config.fair_share_timeout = Duration::ZERO;
-    shared.services = lab.clone();
-    let victims = shared.kills_for("lab", 3);
-    shared.services = blog.clone();
-    assert!(shared.kills_for("blog", 3).is_empty());
-    shared.services = lab;
-    shared.take_over(&victims[0]);
-    assert!(shared.kills_for("lab", 1).is_empty());
-    shared.services = blog;
-    assert_eq!(shared.kills_for("blog", 1).len(), 1);
+    let teams = ["lab", "blog"].map(|team| (team, shared.framework_in(team)));
+    shared.services = teams[0].1.clone();
+    let victim = shared.kills_for("lab", 22).remove(0);
+    shared.take_over(&victim);
+    for (timeout, kills) in [(600, [0, 0]), (600, [0, 0]), (0, [0, 1])] {
+        shared.world.master.config.fair_share_timeout = Duration::from_secs(timeout);
+        for ((team, framework), kills) in teams.iter().zip(kills) {
+            shared.services = framework.clone();
+            assert_eq!(shared.kills_for(team, 1).len(), kills, "{team}");
+        }
+    }
+}
+
+// Seed 49000287 of `teams`.
+#[test]
+fn a_team_within_one_command_of_its_share_begins_a_new_wait() {
+    let mut shared = Shared::with_shares();
+    shared.world.master.weights.insert(role("lab"), 1.5);
+    shared.run_batch("shop", 4);
+    shared.services = shared.framework_in("lab");
+    for _ in 0..2 {
+        let victim = shared.kills_for("lab", 22).remove(0);
+        shared.take_over(&victim);
+    }
+    assert!(shared.kills_for("lab", 5).is_empty());
+    shared.world.master.weights.insert(role("lab"), 3.0);
+    assert!(shared.kills_for("lab", 15).is_empty());
+    assert_eq!(shared.kills_for("lab", 15).len(), 1);
 }
 
 #[test]
@@ -314,9 +333,26 @@ fn a_starved_team_takes_free_room_before_it_kills() {
     shared.run_batch("shop", 4);
     shared.services = shared.framework_in("lab");
     assert!(shared.kills_for("lab", 19).is_empty());
-    shared.world.agent(2, "cpus:1;mem:1024");
+    shared.world.agent(2, "cpus:3;mem:1024");
     assert!(shared.kills_for("lab", 10).is_empty());
+    // The allocator gives the rest to whoever is poorest then. Seed 52000921 of `teams`.
     assert_eq!(shared.held_cpus(), 1.0);
+}
+
+// Seed 51000509 of `teams`.
+#[test]
+fn no_team_preempts_while_free_room_goes_to_a_poorer_one() {
+    let mut shared = Shared::with_shares();
+    shared.run_batch("shop", 4);
+    let lab = shared.framework_in("lab");
+    shared.services = lab.clone();
+    let victim = shared.kills_for("lab", 22).remove(0);
+    shared.take_over(&victim);
+    shared.world.agent(2, "cpus:1;mem:1024");
+    shared.wait_in("blog", 1);
+    shared.services = lab;
+    assert!(shared.kills_for("lab", 5).is_empty());
+    assert_eq!(shared.held_cpus(), 0.0);
 }
 
 #[test]
@@ -325,6 +361,21 @@ fn a_hold_that_has_collected_nothing_is_given_up() {
     shared.run_batch("shop", 4);
     assert_eq!(shared.wait_in("lab", 2), [true]);
     shared.claim(&work("lab", 1), 1);
+    assert_eq!(shared.held_cpus(), 0.0);
+}
+
+// Seed 52000985 of `teams`.
+#[test]
+fn a_command_that_any_end_makes_room_for_gives_up_what_it_has_collected() {
+    let mut shared = Shared::new(&[]);
+    shared.world.now = Duration::from_secs(1000);
+    shared.run_batch("shop", 0);
+    shared.launch("long", 3, limit_to(600));
+    shared.start(&shared.batch.clone(), "long");
+    shared.services = shared.framework_in("lab");
+    shared.claim(&work("lab", 4), 2);
+    assert_eq!(shared.held_cpus(), 4.0);
+    shared.claim(&work("lab", 2), 2);
     assert_eq!(shared.held_cpus(), 0.0);
 }
 
