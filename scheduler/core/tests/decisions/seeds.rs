@@ -460,6 +460,27 @@ fn new_versions_of_a_job_claim_room_if_only_a_broken_agent_has_any() {
     }
 }
 
+// Seed 51000639 of `teams`.
+#[test]
+fn a_job_that_also_crashes_elsewhere_claims_no_broken_agent() {
+    let cluster = &mut Cluster::new(2);
+    cluster.broken.insert("a0".to_owned());
+    cluster.withheld.insert("a1".to_owned());
+    for command in ["one", "two", "crash"] {
+        start(cluster, job(command, Job::default()));
+    }
+    cluster.withheld.clear();
+    for _ in 0..2 {
+        cluster.pass(30);
+        start(cluster, job("crash", Job::default()));
+    }
+    cluster.pass(30);
+    cluster.withheld.insert("a1".to_owned());
+    start(cluster, job("crash", Job::default()));
+    let agents = &cluster.claims.claims["job"].agents;
+    assert!(agents.contains(&"a1".into()) && !agents.contains(&"a0".into()));
+}
+
 // Seed 310488.
 #[test]
 fn an_adopted_task_keeps_its_requests_beside_one_that_may_have_ended() {

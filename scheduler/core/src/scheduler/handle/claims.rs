@@ -116,8 +116,14 @@ impl Claimer<'_> {
             .iter()
             .filter(|it| reputation(&it.id).failures > 0)
             .count();
-        if failing <= MAX_SHUNNED_AGENTS && failing < allowed.len() {
-            allowed.retain(|it| reputation(&it.id).failures == 0);
+        if failing <= MAX_SHUNNED_AGENTS {
+            // Placement would decline the room on a broken agent, even if the job fails on all others too.
+            let flaws = |agent: &&Agent| {
+                let is_broken = self.failures.is_broken_for(&workload.name, &agent.id);
+                (reputation(&agent.id).failures > 0, is_broken)
+            };
+            let least = allowed.iter().map(flaws).min();
+            allowed.retain(|agent| Some(flaws(agent)) == least);
         }
         placing.limit_groups(able.iter().map(|it| (*it, true)), true);
         let rank = |it: &Agent| (placing.refusal(it).is_some(), placing.rank(it));
