@@ -76,6 +76,8 @@ pub struct Truth {
     pub quota_until: Option<Duration>,
     /// The CPUs of each team's tasks.
     pub team_cpus: Vec<f64>,
+    /// The whole CPUs in each team's unanswered offers.
+    pub team_offers: Vec<f64>,
     /// The greatest share that each team has had since the last look, with its offers, in CPUs. As in the allocator,
     /// the resource of which it has most counts.
     pub team_peaks: Vec<f64>,
@@ -266,6 +268,7 @@ impl Truth {
             has_clock_stepped: false,
             quota_until: None,
             team_cpus: vec![0.0; plan.weights.len()],
+            team_offers: vec![0.0; plan.weights.len()],
             team_peaks: vec![0.0; plan.weights.len()],
             active_rivals: BTreeSet::new(),
             rivals_until: None,
@@ -642,6 +645,7 @@ impl Truth {
     /// Notes what the rivals hold.
     pub fn see_rivals(&mut self, snapshot: &Snapshot) {
         self.team_cpus.fill(0.0);
+        self.team_offers.fill(0.0);
         self.active_rivals.clear();
         for framework in snapshot.frameworks.registered().values() {
             let Some(number) = rivals::number_of(&framework.info().name) else {
@@ -655,6 +659,10 @@ impl Truth {
             }
             if let Some(team) = self.plan.rivals[number].team {
                 self.team_cpus[team] += cpus;
+                let offers = snapshot.offers.all().values();
+                for offer in offers.filter(|offer| offer.framework() == framework.id()) {
+                    self.team_offers[team] += offer.resources().scalar("cpus").to_f64().floor();
+                }
             }
         }
     }
@@ -889,6 +897,7 @@ impl Truth {
             | Fact::Recalled(_)
             | Fact::RivalSent(..)
             | Fact::RivalKilled(_)
+            | Fact::AgentFailedRival(_)
             | Fact::Held(..)
             | Fact::Synced(..)
             | Fact::BatchEnded(_)

@@ -35,6 +35,7 @@ use std::any::Any;
 use std::sync::Arc;
 use std::time::Duration;
 
+use extensions::ends::{Cause, TaskEnd};
 use extensions::launches::Recalled;
 use master::registrar::messages::Apply;
 use master_core::allocator::messages::UpdateEarmarks;
@@ -266,6 +267,15 @@ impl Rules {
             && update.status.state() == TaskState::TaskFinished
         {
             facts.push(Fact::SuccessReported((&update.status.task_id).into()));
+        } else if let Some(StatusUpdateMessage { update, .. }) = message.downcast_ref()
+            && is_rival(&update.status.task_id.value)
+            && matches!(
+                TaskEnd::of(&update.status).cause,
+                Cause::Launch | Cause::Executor
+            )
+        {
+            let agent = update.slave_id.as_ref();
+            facts.extend(agent.map(|agent| Fact::AgentFailedRival(agent.into())));
         } else if let Some(Recalled { launches, .. }) = message.downcast_ref() {
             let task = launches
                 .iter()
