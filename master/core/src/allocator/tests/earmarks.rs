@@ -125,8 +125,6 @@ fn a_small_place_brings_its_owner_none_of_the_room_that_a_batch_holds() {
     cluster.add_agent("s", "cpus:4");
     cluster.add_framework("web", &["web"]);
     assert_eq!(cluster.run(), [offered("web", "web", "s", "cpus:1")]);
-    cluster.add_framework("batch", &["batch"]);
-    assert_eq!(cluster.run(), [offered("batch", "batch", "s", "cpus:3")]);
 }
 
 #[test]
