@@ -118,8 +118,6 @@ pub enum Fact {
     RivalSent(TaskId, AgentId, bool),
     /// The master has sent a kill for such a task.
     RivalKilled(TaskId),
-    /// An agent has failed to start such a task, or has lost its executor.
-    AgentFailedRival(AgentId),
     /// The master has changed the holds on an agent. Tells whether one of them is urgent.
     Held(AgentId, bool),
     /// A batch has ended. These commands have failed.

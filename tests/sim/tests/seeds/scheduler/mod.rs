@@ -9,6 +9,7 @@ mod cluster;
 mod executor;
 mod facts;
 mod group_volumes;
+mod holdings;
 mod host;
 pub mod images;
 mod limits;

@@ -8,15 +8,14 @@ use std::time::Duration;
 
 use master_core::Snapshot;
 use messages::v1::TaskState;
-use model::Quantities;
 use model::ids::{AgentId, TaskId};
 use model::task_state::TaskStateExt as _;
 use scheduler_core::plan::StopReason;
 use scheduler_core::proxy::PublishedPort;
 
 use super::facts::{Address, Change, Fact, Launch, Run};
+use super::holdings::Holdings;
 use super::plan::{BACKUP, Part, Plan};
-use super::rivals;
 use super::workloads::{Flaw, Layout, Program, Service};
 use crate::cases::{Case, Cases, Limit};
 use crate::events::Event;
@@ -74,17 +73,7 @@ pub struct Truth {
     pub has_clock_stepped: bool,
     /// Time until which the scheduler's role last had a quota.
     pub quota_until: Option<Duration>,
-    /// The CPUs of each team's tasks.
-    pub team_cpus: Vec<f64>,
-    /// The whole CPUs in each team's unanswered offers.
-    pub team_offers: Vec<f64>,
-    /// The greatest share that each team has had since the last look, with its offers, in CPUs. As in the allocator,
-    /// the resource of which it has most counts.
-    pub team_peaks: Vec<f64>,
-    /// The numbers of the rivals that are connected to the master.
-    pub active_rivals: BTreeSet<usize>,
-    /// The last time at which a rival had a task, or could have had an offer.
-    rivals_until: Option<Duration>,
+    pub rivals: Holdings,
     /// The first moment of the latest series of disturbances, and the time by which the daemons have recovered.
     disturbance: Option<(Duration, Duration)>,
     pub cases: RefCell<Cases>,
@@ -267,11 +256,7 @@ impl Truth {
             gone: BTreeSet::new(),
             has_clock_stepped: false,
             quota_until: None,
-            team_cpus: vec![0.0; plan.weights.len()],
-            team_offers: vec![0.0; plan.weights.len()],
-            team_peaks: vec![0.0; plan.weights.len()],
-            active_rivals: BTreeSet::new(),
-            rivals_until: None,
+            rivals: Holdings::new(&plan),
             disturbance: None,
             cases: RefCell::default(),
             plan,
@@ -527,7 +512,7 @@ impl Truth {
 
     /// Returns whether the cluster may have been full since a time. Rivals count only until they have ended.
     pub fn was_filled_since(&self, since: Duration) -> bool {
-        self.rivals_until >= Some(since) || self.has_had_filler()
+        self.rivals.until >= Some(since) || self.has_had_filler()
     }
 
     pub fn has_had_filler(&self) -> bool {
@@ -620,50 +605,6 @@ impl Truth {
         }
         if !snapshot.quotas.is_empty() {
             self.quota_until = Some(now);
-        }
-    }
-
-    /// Updates [`Self::team_peaks`].
-    pub fn see_shares(&mut self, snapshot: &Snapshot) {
-        for (role, peak) in rivals::TEAMS.iter().zip(&mut self.team_peaks) {
-            let all = snapshot.frameworks.registered().values();
-            let own =
-                all.filter(|framework| framework.roles().iter().any(|own| own.as_str() == *role));
-            let parts = own.flat_map(|framework| [framework.used(), framework.offered()]);
-            let held = parts.fold(Quantities::new(), |sum, part| {
-                sum + &part.scalar_quantities()
-            });
-            let agents = snapshot.agents.registered().values();
-            let total = agents.fold(Quantities::new(), |sum, agent| {
-                sum + &agent.total().scalar_quantities()
-            });
-            let share = held.largest_fraction_of(&total);
-            *peak = peak.max(share * total.get("cpus").to_f64());
-        }
-    }
-
-    /// Notes what the rivals hold.
-    pub fn see_rivals(&mut self, snapshot: &Snapshot) {
-        self.team_cpus.fill(0.0);
-        self.team_offers.fill(0.0);
-        self.active_rivals.clear();
-        for framework in snapshot.frameworks.registered().values() {
-            let Some(number) = rivals::number_of(&framework.info().name) else {
-                continue;
-            };
-            let cpus = framework.used().scalar("cpus").to_f64();
-            self.active_rivals
-                .extend(framework.is_active().then_some(number));
-            if framework.is_active() || cpus > 0.0 {
-                self.rivals_until = Some(self.now);
-            }
-            if let Some(team) = self.plan.rivals[number].team {
-                self.team_cpus[team] += cpus;
-                let offers = snapshot.offers.all().values();
-                for offer in offers.filter(|offer| offer.framework() == framework.id()) {
-                    self.team_offers[team] += offer.resources().scalar("cpus").to_f64().floor();
-                }
-            }
         }
     }
 
@@ -897,7 +838,6 @@ impl Truth {
             | Fact::Recalled(_)
             | Fact::RivalSent(..)
             | Fact::RivalKilled(_)
-            | Fact::AgentFailedRival(_)
             | Fact::Held(..)
             | Fact::Synced(..)
             | Fact::BatchEnded(_)

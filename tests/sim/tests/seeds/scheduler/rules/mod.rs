@@ -35,7 +35,6 @@ use std::any::Any;
 use std::sync::Arc;
 use std::time::Duration;
 
-use extensions::ends::{Cause, TaskEnd};
 use extensions::launches::Recalled;
 use master::registrar::messages::Apply;
 use master_core::allocator::messages::UpdateEarmarks;
@@ -175,7 +174,7 @@ impl Rules {
         sight
             .snapshot
             .into_iter()
-            .for_each(|snapshot| self.truth.see_shares(snapshot));
+            .for_each(|snapshot| self.truth.rivals.see_peaks(snapshot));
         if at < self.next_look {
             return Broken::new();
         }
@@ -183,13 +182,13 @@ impl Rules {
         self.truth.forget_losses();
         sight.snapshot.into_iter().for_each(|it| {
             self.truth.see_dropped(it);
-            self.truth.see_rivals(it);
+            (self.truth.rivals).see_tasks(it, &self.truth.plan, self.truth.now);
         });
         let all = self.all.iter_mut();
         let broken = all
             .filter_map(|rule| Some((rule.name(), rule.look(&self.truth)?)))
             .collect();
-        self.truth.team_peaks.fill(0.0);
+        self.truth.rivals.peaks.fill(0.0);
         broken
     }
 
@@ -267,15 +266,6 @@ impl Rules {
             && update.status.state() == TaskState::TaskFinished
         {
             facts.push(Fact::SuccessReported((&update.status.task_id).into()));
-        } else if let Some(StatusUpdateMessage { update, .. }) = message.downcast_ref()
-            && is_rival(&update.status.task_id.value)
-            && matches!(
-                TaskEnd::of(&update.status).cause,
-                Cause::Launch | Cause::Executor
-            )
-        {
-            let agent = update.slave_id.as_ref();
-            facts.extend(agent.map(|agent| Fact::AgentFailedRival(agent.into())));
         } else if let Some(Recalled { launches, .. }) = message.downcast_ref() {
             let task = launches
                 .iter()

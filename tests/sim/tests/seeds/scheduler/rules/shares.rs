@@ -6,7 +6,6 @@ use std::time::Duration;
 use model::TaskId;
 
 use super::preemption::command_of;
-use super::victims::Places;
 use super::{LOOK_INTERVAL, Rule};
 use crate::cases::Limit;
 use crate::events::Event;
@@ -14,7 +13,7 @@ use crate::scheduler::facts::Fact;
 use crate::scheduler::rivals::{Manner, number_of};
 use crate::scheduler::truth::Truth;
 
-/// Time after the start, a fault or a loss of room, by which the commands from before it have ended or been preempted.
+/// Time after the start or a fault, by which the commands from before it have ended or been preempted.
 const SETTLING: Duration = Duration::from_secs(25);
 
 /// Time over which shares are averaged.
@@ -23,16 +22,13 @@ const WINDOW: Duration = Duration::from_secs(50);
 /// The shortest window that is judged, if a team runs out of commands first.
 const MIN_WINDOW: Duration = Duration::from_secs(25);
 
-/// The CPUs that a team may lack on average: one command, since a victim keeps its whole share.
-const TOLERANCE_CPUS: f64 = 1.0;
+/// The CPUs that a team may lack on average. Commands have one CPU, and can't be divided.
+const TOLERANCE_CPUS: f64 = 0.75;
 
 #[derive(Default)]
 pub struct Shares {
     demand: Demand,
-    places: Places,
-    /// The last time at which a drain or a service has taken room from a team, which must then wait for its share.
-    room_lost: Duration,
-    /// The CPUs of each team at each look, with those that it is about to launch on.
+    /// The CPUs of each team at each look.
     samples: Vec<Vec<f64>>,
     is_done: bool,
 }
@@ -92,14 +88,9 @@ impl Rule for Shares {
         "shares"
     }
 
-    fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
-        self.places.note(event);
-        match event {
-            Event::Fact(Fact::RivalSent(task, ..)) => self.demand.note(task),
-            Event::Fact(Fact::RivalKilled(task)) if self.places.is_in_the_way(task) => {
-                self.room_lost = truth.now;
-            }
-            _ => {}
+    fn event(&mut self, event: &Event, _: &Truth) -> Option<String> {
+        if let Event::Fact(Fact::RivalSent(task, ..)) = event {
+            self.demand.note(task);
         }
         None
     }
@@ -111,13 +102,8 @@ impl Rule for Shares {
         }
         let mut teams = 0..truth.plan.weights.len();
         let all_want_more = teams.all(|team| self.demand.batches(team, truth).next().is_some());
-        let drains = truth.agents.iter().filter_map(|agent| agent.drained);
-        self.room_lost = drains.fold(self.room_lost, Duration::max);
-        let settled = self.room_lost + SETTLING;
-        if all_want_more && truth.now >= settled && !truth.had_fault_within(SETTLING) {
-            let teams = truth.team_cpus.iter().zip(&truth.team_offers);
-            self.samples
-                .push(teams.map(|(used, offered)| used + offered).collect());
+        if all_want_more && truth.now >= SETTLING && !truth.had_fault_within(SETTLING) {
+            self.samples.push(truth.rivals.cpus.clone());
         }
         self.is_done = !all_want_more || self.window() >= WINDOW;
         self.is_done.then(|| self.judge(truth))?

@@ -6,11 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use model::AgentId;
-
 use super::Rule;
 use super::shares::Demand;
-use super::victims::Places;
 use crate::cases::Limit;
 use crate::events::Event;
 use crate::scheduler::facts::Fact;
@@ -31,11 +28,6 @@ pub struct Turns {
     demand: Demand,
     /// The teams that have launched since the last look, each with whether that was only on broken or drained agents.
     launchers: BTreeMap<usize, bool>,
-    /// The last time at which a command has failed on each agent through the agent's fault.
-    failures: BTreeMap<AgentId, Duration>,
-    places: Places,
-    /// The agent and team of each victim whose room another team has yet to take. That room is not free.
-    victims: Vec<(AgentId, usize)>,
     looks: VecDeque<Look>,
 }
 
@@ -48,21 +40,6 @@ struct Look {
 }
 
 impl Turns {
-    fn launched(&mut self, team: usize, id: &AgentId, truth: &Truth) {
-        let mut victims = self.victims.iter();
-        if let Some(index) = victims.position(|(agent, victim)| agent == id && *victim != team) {
-            self.victims.remove(index);
-        } else if let Some(number) = truth.agent_ids.get(id) {
-            let agent = &truth.agents[*number];
-            let broken = Some(agent.broken_until).filter(|until| !until.is_zero());
-            let trouble = broken
-                .max(agent.drained)
-                .max(self.failures.get(id).copied());
-            let is_avoided = trouble.is_some_and(|time| truth.now < time + AFTERMATH);
-            *self.launchers.entry(team).or_insert(true) &= is_avoided;
-        }
-    }
-
     fn judge(&self, team: usize, other: usize, truth: &Truth) -> Option<String> {
         let weights = &truth.plan.weights;
         let around = self.looks.iter().skip(LOOKS_BEFORE - LOOKS_AROUND);
@@ -86,20 +63,17 @@ impl Rule for Turns {
     }
 
     fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
-        self.places.note(event);
-        match event {
-            Event::Fact(Fact::AgentFailedRival(id)) => {
-                _ = self.failures.insert(id.clone(), truth.now)
-            }
-            Event::Fact(Fact::RivalKilled(task)) if truth.plan.cluster.master.team_shares => {
-                let agent = self.places.agent(task)?.clone();
-                self.victims.push((agent, team_of(task, &truth.plan)?));
-            }
-            Event::Fact(Fact::RivalSent(task, id, _)) => {
-                self.demand.note(task);
-                self.launched(team_of(task, &truth.plan)?, id, truth);
-            }
-            _ => {}
+        if let Event::Fact(Fact::RivalSent(task, agent, _)) = event {
+            self.demand.note(task);
+            let agent = &truth.agents[*truth.agent_ids.get(agent)?];
+            let broken = Some(agent.broken_until).filter(|until| !until.is_zero());
+            let is_avoided = broken
+                .max(agent.drained)
+                .is_some_and(|time| truth.now < time + AFTERMATH);
+            *self
+                .launchers
+                .entry(team_of(task, &truth.plan)?)
+                .or_insert(true) &= is_avoided;
         }
         None
     }
@@ -108,11 +82,11 @@ impl Rule for Turns {
         let teams = 0..truth.plan.weights.len();
         let waits = |team: &usize| {
             let mut batches = self.demand.batches(*team, truth);
-            batches.any(|number| truth.active_rivals.contains(&number))
+            batches.any(|number| truth.rivals.active.contains(&number))
         };
         self.looks.push_back(Look {
-            cpus: truth.team_cpus.clone(),
-            peaks: truth.team_peaks.clone(),
+            cpus: truth.rivals.cpus.clone(),
+            peaks: truth.rivals.peaks.clone(),
             launchers: std::mem::take(&mut self.launchers),
             waiting: teams.clone().filter(waits).collect(),
         });

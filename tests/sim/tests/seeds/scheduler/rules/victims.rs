@@ -20,55 +20,26 @@ const AFTERMATH: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 pub struct Victims {
-    places: Places,
+    agents: BTreeMap<TaskId, AgentId>,
+    /// The agents on which a service or job holds room. A kill there may be for that.
+    urgent: BTreeSet<AgentId>,
     /// The commands that each team has launched since the last look, less those that were killed.
     changes: BTreeMap<usize, f64>,
     kills: usize,
 }
 
-/// The agents of the rivals' commands, and those on which a service or job holds room.
-#[derive(Default)]
-pub(super) struct Places {
-    agents: BTreeMap<TaskId, AgentId>,
-    urgent: BTreeSet<AgentId>,
-}
-
-impl Places {
-    pub(super) fn note(&mut self, event: &Event) {
-        match event {
-            Event::Fact(Fact::RivalSent(task, agent, _)) => {
-                self.agents.insert(task.clone(), agent.clone());
-            }
-            Event::Fact(Fact::Held(agent, true)) => _ = self.urgent.insert(agent.clone()),
-            Event::Fact(Fact::Held(agent, false)) => _ = self.urgent.remove(agent),
-            _ => {}
-        }
-    }
-
-    pub(super) fn agent(&self, task: &TaskId) -> Option<&AgentId> {
-        self.agents.get(task)
-    }
-
-    /// Returns whether a kill of a command may be for a service or job.
-    pub(super) fn is_in_the_way(&self, task: &TaskId) -> bool {
-        self.agent(task)
-            .is_some_and(|agent| self.urgent.contains(agent))
-    }
-}
-
 impl Victims {
     fn judge(&mut self, task: &TaskId, truth: &Truth) -> Option<String> {
         let plan = &truth.plan;
-        let is_for_service = self.places.is_in_the_way(task);
-        let agent = self.places.agents.remove(task)?;
+        let agent = self.agents.remove(task)?;
         let team = team_of(task, plan)?;
         let change = self.changes.entry(team).or_default();
         *change -= 1.0;
-        if is_for_service {
+        if self.urgent.contains(&agent) {
             return None;
         }
-        let kept = truth.team_cpus[team] + *change;
-        let all: f64 = truth.team_cpus.iter().chain(self.changes.values()).sum();
+        let kept = truth.rivals.cpus[team] + *change;
+        let all: f64 = truth.rivals.cpus.iter().chain(self.changes.values()).sum();
         // The victim's CPU goes to another team.
         let share = (all + 1.0) * plan.weights[team] / plan.weights.iter().sum::<f64>();
         let others = plan
@@ -102,11 +73,13 @@ impl Rule for Victims {
     }
 
     fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
-        self.places.note(event);
         match event {
-            Event::Fact(Fact::RivalSent(task, ..)) => {
+            Event::Fact(Fact::RivalSent(task, agent, _)) => {
                 *self.changes.entry(team_of(task, &truth.plan)?).or_default() += 1.0;
+                self.agents.insert(task.clone(), agent.clone());
             }
+            Event::Fact(Fact::Held(agent, true)) => _ = self.urgent.insert(agent.clone()),
+            Event::Fact(Fact::Held(agent, false)) => _ = self.urgent.remove(agent),
             Event::Fact(Fact::RivalKilled(task)) => return self.judge(task, truth),
             _ => {}
         }
