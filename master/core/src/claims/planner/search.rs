@@ -38,8 +38,8 @@ pub(super) struct Choice<'a> {
     pub(super) load: u32,
     pub(super) prospect: Prospect,
     pub(super) victims: Vec<Victim<'a>>,
-    /// The amounts that are neither unused nor about to be.
-    missing: Quantities,
+    /// Whether a claim for a fair share has victims here, or will once its team has waited.
+    could_preempt: bool,
     pub(super) timing: Timing,
     pub(super) rank: Rank<'a>,
 }
@@ -151,15 +151,15 @@ impl<'a> Planner<'a> {
         let missing = wanted.clone() - &unused - &room.ending;
 
         let is_starved = request.patience == Some(Duration::ZERO) && !request.has_wasted_kills();
+        let for_share = self.victims_for_share(request, room, &missing);
+        let has_victims = for_share.is_some();
         let victims = if missing.is_empty() {
             None
         } else if request.may_preempt() {
             let roles = (&claim.role, shortage.map(|it| it.role));
             room.victims(&missing, roles, &self.budget, |_| true)
-        } else if is_starved && self.is_next_to_preempt(&claim.role, room) {
-            self.victims_for_share(request, room, &missing)
         } else {
-            None
+            for_share.filter(|_| is_starved && self.is_next_to_preempt(&claim.role, room))
         };
         // Borrowed room doesn't count as collected in the next plan.
         let former = request.former(agent, 0);
@@ -229,7 +229,7 @@ impl<'a> Planner<'a> {
             load,
             prospect,
             victims: victims.unwrap_or_default(),
-            missing,
+            could_preempt: has_victims || prospect == Prospect::Ending,
             timing,
             rank,
         })
@@ -252,25 +252,13 @@ impl<'a> Planner<'a> {
     pub(super) fn judge_share(&mut self, request: &Request<'a>, choices: &Choices<'a>) {
         let role = &request.claim.role;
         let mut rooms = self.agents.values().filter_map(|plan| plan.rooms.get(role));
-        if (choices.values()).any(|choice| self.could_preempt(request, choice)) {
+        if choices.values().any(|choice| choice.could_preempt) {
             self.decisions.starved.insert(role.clone());
         } else if self.master.starvation.waited(role, self.now).is_some()
             && rooms.all(|room| self.has_its_share(request.claim, room))
         {
             self.decisions.served.insert(role.clone());
         }
-    }
-
-    /// Returns whether a claim for a fair share has victims on an agent, or will once its team has waited.
-    fn could_preempt(&self, request: &Request<'a>, choice: &Choice<'a>) -> bool {
-        let plan = self.agents.get(choice.agent.id());
-        let room = plan.and_then(|plan| plan.rooms.get(&request.claim.role));
-        choice.prospect == Prospect::Ending
-            || !choice.missing.is_empty()
-                && room.is_some_and(|room| {
-                    self.victims_for_share(request, room, &choice.missing)
-                        .is_some()
-                })
     }
 }
 

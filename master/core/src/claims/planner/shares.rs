@@ -169,7 +169,8 @@ impl<'a> Planner<'a> {
         room: &Room<'a>,
         missing: &Quantities,
     ) -> Option<Vec<Victim<'a>>> {
-        let patience = request.patience? + self.master.config.fair_share_timeout;
+        let patience = request.patience.filter(|_| !missing.is_empty())?;
+        let patience = patience + self.master.config.fair_share_timeout;
         let can_lose = |victim: &Victim<'_>, lost: &Quantities| {
             let end = victim.task.deadline(self.survey.now);
             end.is_none_or(|end| end.since(self.survey.now) > patience)
