@@ -41,10 +41,23 @@ impl Earmarks {
     }
 }
 
-/// Returns the sum of those earmarks that have the same owner as `like`.
-fn sum_for<'a>(like: &Earmark, earmarks: impl Iterator<Item = &'a Earmark>) -> Quantities {
-    let own = earmarks.filter(|earmark| earmark.has_owner_of(like));
-    own.fold(Quantities::new(), |sum, earmark| sum + &earmark.amounts)
+/// Returns each owner's former `allocated`, plus its launches since. The master deducts those from the earmarks.
+fn allocated_after_launches<'a>(
+    former: &'a [Entry],
+    current: &'a [Earmark],
+) -> BTreeMap<(&'a FrameworkId, &'a Role), Quantities> {
+    let mut launched = BTreeMap::<_, Quantities>::new();
+    for old in former {
+        *launched.entry(old.earmark.owner()).or_default() += &old.earmark.amounts;
+    }
+    for new in current {
+        *launched.entry(new.owner()).or_default() -= &new.amounts;
+    }
+    let with_launches = |old: &'a Entry| {
+        let owner = old.earmark.owner();
+        Some((owner, old.allocated.clone() + launched.get(&owner)?))
+    };
+    former.iter().filter_map(with_launches).collect()
 }
 
 /// Returns up to `amount` of a resource. Of ranges, these are the first numbers. A set has no parts.
@@ -83,13 +96,11 @@ impl Allocator {
             self.earmarks.quota.add(new);
         }
         if !earmarks.is_empty() {
+            let known = allocated_after_launches(&former, &earmarks);
             let entry = |earmark: &Earmark| {
                 let mut allocated = self.allocation_for(earmark, &agent_id);
-                if let Some(old) = former.iter().find(|old| old.earmark.has_owner_of(earmark)) {
-                    // The master deducts each launch from the earmarks.
-                    let launched = sum_for(earmark, former.iter().map(|old| &old.earmark))
-                        - &sum_for(earmark, earmarks.iter());
-                    allocated = super::smaller(launched + &old.allocated, &allocated);
+                if let Some(known) = known.get(&earmark.owner()) {
+                    allocated = super::smaller(allocated, known);
                 }
                 let earmark = earmark.clone();
                 Entry { earmark, allocated }

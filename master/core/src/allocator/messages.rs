@@ -241,9 +241,8 @@ pub struct Earmark {
 }
 
 impl Earmark {
-    /// Returns whether another earmark is for the same framework and role.
-    pub(crate) fn has_owner_of(&self, other: &Self) -> bool {
-        self.framework_id == other.framework_id && self.role == other.role
+    pub(crate) const fn owner(&self) -> (&FrameworkId, &Role) {
+        (&self.framework_id, &self.role)
     }
 
     /// Returns whether a framework must leave the amounts on the agent.

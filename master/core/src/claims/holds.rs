@@ -192,7 +192,7 @@ fn earmarks(holds: &[Hold]) -> Vec<Earmark> {
     for Hold { earmark, .. } in holds {
         match all.last_mut() {
             Some(last)
-                if last.has_owner_of(earmark)
+                if last.owner() == earmark.owner()
                     && (last.is_urgent, last.is_quota_only)
                         == (earmark.is_urgent, earmark.is_quota_only) =>
             {

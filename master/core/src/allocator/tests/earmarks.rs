@@ -38,42 +38,8 @@ fn earmarked_resources_go_to_nobody_else() {
     );
 }
 
-// Seeds 49000109 and 49000559 of `teams`.
-#[test]
-fn a_batch_gets_no_further_first_turn_while_its_room_is_offered() {
-    let mut cluster = Cluster::new();
-    cluster.add_framework("poor", &["poor"]);
-    cluster.add_agent("s", "cpus:2");
-    cluster.one_offer();
-    cluster.suppress("poor", &[]);
-    cluster.add_framework("rich", &["rich"]);
-    cluster.add_agent("t", "cpus:8");
-    cluster.one_offer();
-    cluster.revive("poor", &[]);
-    let earmarks = vec![Earmark {
-        framework_id: "rich".into(),
-        role: role("rich"),
-        amounts: amounts("cpus:1"),
-        is_urgent: false,
-        is_quota_only: false,
-    }];
-    let agent_id = "s".into();
-    cluster.tell(UpdateEarmarks { agent_id, earmarks });
-
-    let free = |cluster: &mut Cluster, name| {
-        cluster.recover(&offered(name, name, "s", "cpus:1"), None);
-        cluster.run()
-    };
-    let to = |name| [offered(name, name, "s", "cpus:1")];
-    assert_eq!(free(&mut cluster, "poor"), to("rich"));
-    // It declines, and the room stays its own.
-    assert_eq!(free(&mut cluster, "rich"), to("rich"));
-    assert_eq!(free(&mut cluster, "poor"), to("poor"));
-}
-
-// Seed 51000105 of `teams`.
-#[test]
-fn a_launch_does_not_renew_the_turn_of_room_that_is_offered_already() {
+/// Returns a cluster in which "poor" has the agent "s", and "rich" a larger one.
+fn poor_beside_rich() -> Cluster {
     let mut cluster = Cluster::new();
     cluster.add_framework("poor", &["poor"]);
     cluster.add_agent("s", "cpus:3");
@@ -83,28 +49,47 @@ fn a_launch_does_not_renew_the_turn_of_room_that_is_offered_already() {
     cluster.add_agent("t", "cpus:8");
     cluster.one_offer();
     cluster.revive("poor", &[]);
-    let hold = |cluster: &mut Cluster, text| {
-        let earmarks = vec![Earmark {
-            framework_id: "rich".into(),
-            role: role("rich"),
-            amounts: amounts(text),
-            is_urgent: false,
-            is_quota_only: false,
-        }];
-        let agent_id = "s".into();
-        cluster.tell(UpdateEarmarks { agent_id, earmarks });
-    };
-    let free = |cluster: &mut Cluster| {
-        cluster.recover(&offered("poor", "poor", "s", "cpus:1"), None);
-        cluster.run()
-    };
-    let to = |name| [offered(name, name, "s", "cpus:1")];
+    cluster
+}
 
-    hold(&mut cluster, "cpus:2");
-    assert_eq!(free(&mut cluster), to("rich"));
-    assert_eq!(free(&mut cluster), to("rich"));
-    hold(&mut cluster, "cpus:1");
-    assert_eq!(free(&mut cluster), to("poor"));
+fn hold_for_rich(cluster: &mut Cluster, text: &str) {
+    let earmarks = vec![Earmark {
+        framework_id: "rich".into(),
+        role: role("rich"),
+        amounts: amounts(text),
+        is_urgent: false,
+        is_quota_only: false,
+    }];
+    let agent_id = "s".into();
+    cluster.tell(UpdateEarmarks { agent_id, earmarks });
+}
+
+#[track_caller]
+fn assert_cpu_passes(cluster: &mut Cluster, from: &str, to: &str) {
+    cluster.recover(&offered(from, from, "s", "cpus:1"), None);
+    assert_eq!(cluster.run(), [offered(to, to, "s", "cpus:1")]);
+}
+
+// Seeds 49000109 and 49000559 of `teams`.
+#[test]
+fn a_batch_gets_no_further_first_turn_while_its_room_is_offered() {
+    let mut cluster = poor_beside_rich();
+    hold_for_rich(&mut cluster, "cpus:1");
+    assert_cpu_passes(&mut cluster, "poor", "rich");
+    // It declines, and the room stays its own.
+    assert_cpu_passes(&mut cluster, "rich", "rich");
+    assert_cpu_passes(&mut cluster, "poor", "poor");
+}
+
+// Seed 51000105 of `teams`.
+#[test]
+fn a_launch_does_not_renew_the_turn_of_room_that_is_offered_already() {
+    let mut cluster = poor_beside_rich();
+    hold_for_rich(&mut cluster, "cpus:2");
+    assert_cpu_passes(&mut cluster, "poor", "rich");
+    assert_cpu_passes(&mut cluster, "poor", "rich");
+    hold_for_rich(&mut cluster, "cpus:1");
+    assert_cpu_passes(&mut cluster, "poor", "poor");
 }
 
 // Seed 49000803 of `teams`.
