@@ -18,6 +18,9 @@ const MIN_MEGABYTES: f64 = 32.0;
 /// The advice in place of `deploy_privileged`, which is always wider than the need.
 const WHOLE_MACHINE: &str = ". That right gives the whole machine: change the definition, or let an administrator deploy it";
 
+const MOUNT_ON_HOST: &str =
+    "a volume at a path of the host (without an image, write a relative path, such as 'data')";
+
 /// The parts of the scheduler's state on which rights depend.
 #[derive(Clone, Copy)]
 struct Facts<'a> {
@@ -188,6 +191,9 @@ impl Rights {
         for access in host_access(&spec.task, identity, &self.default_user) {
             let (action, object, cause) = match &access {
                 HostAccess::User(user) => (Action::DeployAsUsers, *user, "its user"),
+                HostAccess::Path(path) if is_mounted_on_host(&spec.task, path) => {
+                    (Action::UseHostPaths, path.as_str(), MOUNT_ON_HOST)
+                }
                 HostAccess::Path(path) => {
                     (Action::UseHostPaths, path.as_str(), "a path of the host")
                 }
@@ -310,18 +316,29 @@ impl Rights {
         action: Action,
         used: impl IntoIterator<Item = &'a Name>,
     ) -> Result<(), Refusal> {
-        let foreign = |it: &&Name| it.top_group() != user.top_group();
-        used.into_iter().filter(foreign).try_for_each(|it| {
-            self.allow(self.action_or_fallback(action), it.top_group())
+        let group = user.top_group();
+        for name in used.into_iter().filter(|name| name.top_group() != group) {
+            self.allow(self.action_or_fallback(action), name.top_group())
                 .map_err(|error| {
                     let error = error.for_want_of(action);
+                    let lacks_group = group != user.as_str() && name.top_group() == name.as_str();
+                    let own = if lacks_group {
+                        format!(" (if you mean '{group}/{name}', write that)")
+                    } else {
+                        String::new()
+                    };
+                    let advice = error.advice();
                     Refusal::Forbidden(format!(
-                        "{error}, so '{user}' can't use '{it}'{}",
-                        error.advice()
+                        "{error}, so '{user}' can't use '{name}'{own}{advice}"
                     ))
-                })
-        })
+                })?;
+        }
+        Ok(())
     }
+}
+
+fn is_mounted_on_host(task: &Task, path: &str) -> bool {
+    task.image().is_none() && task.volumes.iter().any(|volume| volume.path == path)
 }
 
 /// Returns the services, groups and jobs that a definition uses or waits for, or whose networks it joins.

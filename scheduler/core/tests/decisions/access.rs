@@ -100,6 +100,26 @@ fn pod(change: impl FnOnce(&mut PodContainer)) -> Spec {
 }
 
 #[test]
+fn a_refusal_names_the_correction_that_needs_no_administrator() {
+    let mut cluster = Cluster::new(1);
+    let data = volume("/data", VolumeSource::Persistent { megabytes: 1 });
+    let cases = [
+        (
+            web(|task| task.uses = vec![name("cache")]),
+            "can't use 'cache' (if you mean 'shop/cache', write that)",
+        ),
+        (
+            web(|task| task.uses = vec![name("blog/cache")]),
+            "can't use 'blog/cache'.",
+        ),
+        (web(|task| task.volumes = data), "write a relative path"),
+    ];
+    for (spec, words) in cases {
+        assert_forbidden(&mut cluster, deploy(put("shop/web", spec)), words);
+    }
+}
+
+#[test]
 fn each_way_to_the_host_needs_a_rule() {
     let mut cluster = Cluster::new(1);
     let external = VolumeSource::External {
