@@ -70,7 +70,7 @@ fn is_quoted(words: &[String]) -> bool {
     matches!(words, [only] if only.contains(' '))
 }
 
-/// Returns a warning if the words of a shell command have the syntax of GNU parallel or xargs, or have lost a flag.
+/// Returns a warning if the words of a shell command have the syntax of GNU parallel or xargs, or have lost a flag or quotes.
 pub(super) fn about_words(words: &[String], late_flags: &[String]) -> Option<String> {
     let first = words.first()?;
     if let Some(flag) = late_flags.first().filter(|_| !is_quoted(words)) {
@@ -78,6 +78,12 @@ pub(super) fn about_words(words: &[String], late_flags: &[String]) -> Option<Str
         Some(format!(
             "{name} is taken as a flag of `mesos run`, and {first} doesn't get it. Write it before the command, or write -- \
              before the command to pass it on"
+        ))
+    } else if let Some(word) = words.iter().find(|word| word.contains(' '))
+        && !first.contains(' ')
+    {
+        Some(format!(
+            "the words become one shell command, so {word:?} is no longer one argument. Write -- before the command to keep it whole"
         ))
     } else {
         let text = "::: is taken as a part of the command. For inputs, give --each-line or --array";
@@ -231,6 +237,14 @@ mod tests {
             about_template("grep -E 'a{1}' ${1} {} | awk '{print}'"),
             None
         );
+    }
+
+    #[test]
+    fn an_argument_that_loses_its_quotes_gets_a_warning() {
+        let doubt = |words: [&str; 3]| about_words(&words.map(str::to_owned), &[]);
+        let warning = doubt(["sh", "-c", "echo a; echo b"]).unwrap();
+        assert!(warning.contains(r#""echo a; echo b" is no longer one argument"#));
+        assert_eq!(doubt(["cd src", "&&", "make all"]), None);
     }
 
     #[test]
