@@ -333,9 +333,13 @@ impl Restore {
                  volumes. An agent that knows one of the new servers follows by itself.\n\
                  People follow with `mesos login --servers={servers}`, and with a new --via if they use one.\n\
                  If the addresses have changed, scaling groups need new tokens, frameworks `mesos logins add-framework`, \
-                 and batches that release 1.13 has started `mesos kill` and `mesos trigger`.\n\
-                 `mesos state unknown` lists tasks, volumes and batches that are newer than the backup."
+                 and batches that release 1.13 has started `mesos kill` and `mesos trigger`."
             ));
+            if !self.is_final {
+                say(
+                    "`mesos state unknown` lists tasks, volumes and batches that are newer than the backup.",
+                );
+            }
         }
     }
 }
