@@ -6,7 +6,7 @@ use extensions::launches::Memory;
 use messages::v1::TaskState;
 use messages::v1::task_status::Reason;
 use scheduler_core::records::Records;
-use scheduler_core::request::{Refusal, Request};
+use scheduler_core::request::{Change, Refusal, Request};
 use scheduler_core::spec::{After, Job, Trigger};
 use scheduler_core::state::{JobTrouble, Obstacle, RunResult};
 
@@ -396,17 +396,44 @@ fn a_triggered_run_does_not_get_the_number_of_a_lost_one() {
     assert_eq!(starts(cluster, "job"), [1, 2, 3, 4]);
 }
 
+/// Returns a version of a job that runs on deployment.
+fn version(retries: u32) -> Change {
+    let settings = Job {
+        retries,
+        trigger: Trigger::Deploy(After::default()),
+        ..Job::default()
+    };
+    put("job", job("work", settings))
+}
+
+// Seed 56001832 of `scheduler`.
+#[test]
+fn a_deployment_from_before_an_older_state_is_noticed_is_not_in_doubt() {
+    let cluster = &mut Cluster::with_addresses(2);
+    cluster.deploy(version(0));
+    let export = cluster.records.clone();
+    let other = put("other", job("work", Job::default()));
+    cluster.change(vec![other]).unwrap();
+    trigger(cluster, "other");
+    cluster.pass(30);
+    let ahead = cluster.launched[1].agent_id.value.clone();
+    let missing = cluster.free.keys().find(|agent| **agent != ahead);
+    cluster.cut_off(&missing.unwrap().clone());
+    cluster.records = export;
+    cluster.away.insert(ahead);
+    cluster.restart_after(Duration::from_secs(1));
+    cluster.start(version(1));
+    cluster.pass(5);
+
+    cluster.away.clear();
+    cluster.pass(90);
+    assert!(cluster.scheduler.state().doubt().is_some());
+    assert_eq!(starts(cluster, "job"), [1, 2]);
+}
+
 // Seed 48000928 of `teams`, and seed 47000416 of `shared`.
 #[test]
 fn a_deployments_run_does_not_get_the_number_of_a_lost_one() {
-    let version = |retries| {
-        let settings = Job {
-            retries,
-            trigger: Trigger::Deploy(After::default()),
-            ..Job::default()
-        };
-        put("job", job("work", settings))
-    };
     for is_marked in [true, false] {
         let cluster = &mut Cluster::with_addresses(2);
         cluster.deploy(version(0));

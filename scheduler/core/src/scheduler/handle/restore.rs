@@ -62,7 +62,7 @@ fn begin(store: &mut Store, mut restored: Restored) {
     let (began, revision) = store.takeover();
     let doubt = Doubt {
         revision,
-        version: store.version,
+        version: store.inherited_version(),
         began,
         lacks_notes: restored.lacks_revision,
         ..Doubt::default()

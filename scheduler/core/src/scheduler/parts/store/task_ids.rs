@@ -4,7 +4,7 @@ use model::TaskId;
 
 use crate::scheduler::parts::Store;
 use crate::state::{Run, State};
-use crate::{Name, Timestamp};
+use crate::{Name, Timestamp, Version};
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct LaunchTimes {
@@ -12,6 +12,8 @@ pub(super) struct LaunchTimes {
     pub(super) elected: Timestamp,
     /// The revision of the state that it has inherited.
     inherited: Timestamp,
+    /// The latest version in that state.
+    inherited_version: Version,
     /// The revisions of its first and its latest launch.
     own: Option<(Timestamp, Timestamp)>,
     /// The task ID of a run that was due before this time may be taken: by a lost state, or before the clock was set back.
@@ -23,6 +25,7 @@ impl LaunchTimes {
         Self {
             elected: now,
             inherited: state.revision,
+            inherited_version: state.version,
             own: None,
             ids_used_until: now.max(Timestamp(state.launched.0 + 1)),
         }
@@ -54,6 +57,11 @@ impl Store {
     /// Returns the time of this leader's election, and the revision that it has inherited.
     pub(crate) fn takeover(&self) -> (Timestamp, Timestamp) {
         (self.launch_times.elected, self.launch_times.inherited)
+    }
+
+    /// Returns the latest version from before this leader. No lost state can have known a later one.
+    pub(crate) fn inherited_version(&self) -> Version {
+        self.launch_times.inherited_version
     }
 
     /// Returns whether this leader has made the launch with this revision.
