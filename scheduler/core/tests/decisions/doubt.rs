@@ -414,3 +414,19 @@ fn a_slow_crash_loop_is_one_until_an_instance_has_lasted() {
     cluster.pass(60);
     assert!(!is_loop(&cluster));
 }
+
+#[test]
+fn a_service_is_not_failing_for_an_old_crash_when_a_stable_instance_is_lost() {
+    let mut cluster = Cluster::new(1);
+    cluster.deploy(put("web", service("web", 1, |_| {})));
+    for (state, is_delayed) in [
+        (TaskState::TaskFailed, true),
+        (TaskState::TaskKilled, false),
+    ] {
+        let task = cluster.tasks_on("a0").remove(0);
+        cluster.end(&task, state);
+        cluster.step();
+        assert_eq!(cluster.workload("web").delay.is_some(), is_delayed);
+        cluster.pass(90);
+    }
+}

@@ -193,6 +193,11 @@ impl<'a> TaskEnd<'a> {
         }
         service.restarts += 1;
         if self.cause == EndCause::Lost {
+            // The failures before a stable instance are over.
+            let was_stable = uptime(self.instance, now) >= STABLE_UPTIME;
+            service
+                .delay
+                .take_if(|delay| was_stable && delay.until <= now);
             return;
         }
         let mut wanted = service.target().into_iter().chain(service.canary());
