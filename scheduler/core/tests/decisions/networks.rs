@@ -343,6 +343,20 @@ fn a_lost_member_keeps_its_name_while_its_agent_is_away_with_the_one_that_it_rep
     assert_eq!(reached(&cluster, "a1", "db"), ["next"]);
 }
 
+// Seed 56000150 of `networks`.
+#[test]
+fn a_lost_member_keeps_its_name_while_its_agent_is_away_and_the_known_one_is_unreachable() {
+    let mut cluster = shop();
+    let export = cluster.records.clone();
+    cluster.deploy(put("shop/db", member("next", "a2")));
+    cluster.cut_off("a0");
+    cluster.away.insert("a2".to_owned());
+    restore_records(&mut cluster, export);
+    cluster.restart_after(Duration::from_secs(60));
+    cluster.pass(30);
+    assert!(reached(&cluster, "a1", "db").contains(&"next".to_owned()));
+}
+
 #[test]
 fn a_network_that_the_restored_state_lacks_goes_on_with_its_next_deployment() {
     let mut cluster = cluster(1);

@@ -221,7 +221,7 @@ impl NetworkHandler<'_> {
     }
 
     /// Forgets the unknown members that were adopted or have ended, and adds the others to `contents`. One on an agent
-    /// that is away gets connections only if no instance does that the master has confirmed.
+    /// that is away gets connections only if no instance does that the master has confirmed as reachable.
     fn add_unknown(&self, network: &mut GroupNetwork, contents: &mut Contents, now: Timestamp) {
         if network.unknown.is_empty() {
             return;
@@ -261,7 +261,10 @@ impl NetworkHandler<'_> {
         // An outdated list may have brought a member that has long ended.
         let is_unconfirmed = |task: &TaskId| {
             let is_reported = restored.is_some_and(|restored| restored.tasks.contains_key(task));
-            self.store.is_unconfirmed(task) || (network.unknown.contains_key(task) && !is_reported)
+            let known = self.store.find_task(task);
+            known.is_some_and(|(_, instance)| instance.phase == Phase::Unreachable)
+                || self.store.is_unconfirmed(task)
+                || (network.unknown.contains_key(task) && !is_reported)
         };
         for (name, tasks) in doubtful {
             let backends = contents.names.entry(name).or_default();
