@@ -379,3 +379,26 @@ fn a_service_goes_on_with_the_volume_of_its_adopted_task() {
     assert_eq!(cluster.finish(&deployment, |_| {}), Outcome::Succeeded);
     assert_eq!(cluster.running, running);
 }
+
+// Seed 55000444 of `shared`.
+#[test]
+fn a_singleton_is_not_advised_to_scale_up_for_the_successor_of_its_instance() {
+    let mut cluster = Cluster::new(2);
+    cluster.deploy(put("one", singleton()));
+    let export = cluster.records.clone();
+    let first = cluster.launched[0].clone();
+    cluster.withheld.insert(first.agent_id.value.clone());
+    cluster.end(&first.task_id.value, messages::v1::TaskState::TaskKilled);
+    cluster.pass(30);
+    cluster.away.insert(first.agent_id.value);
+    restore_records(&mut cluster, export);
+    cluster.restart_after(Duration::from_secs(60));
+    cluster.pass(30);
+    let refusal = adopt_tasks(&mut cluster, "one").unwrap_err().to_string();
+    assert!(refusal.contains("Try again"), "{refusal}");
+    cluster.heal();
+    cluster.pass(30);
+    adopt_tasks(&mut cluster, "one").unwrap();
+    cluster.pass(30);
+    assert_eq!((unknown(&cluster), cluster.count("one")), ((0, 0), 1));
+}

@@ -11,7 +11,7 @@ use crate::placement::disk_of;
 use crate::request::{AdoptedTask, Adoption, Refusal};
 use crate::scheduler::parts::{Agents, Descriptions, Ports, Presence, Store};
 use crate::scheduler::{TaskRef, Turn};
-use crate::spec::{Count, HostPort, PodContainer, Task};
+use crate::spec::{Count, HostPort, PodContainer, Service, Task};
 use crate::state::{
     ContainerTask, CopyState, Goal, Health, Instance, Owner, Phase, Restored, Revision, VolumeCopy,
     VolumeName, Workload, instance_of, instance_prefix,
@@ -296,7 +296,15 @@ impl Adopter<'_> {
                 }
             }
         }
+        // Scaling up would let a singleton run twice, although the adopted task may only have replaced another.
+        let must_wait = service.is_some_and(Service::is_singleton)
+            && staying
+                .iter()
+                .any(|task| self.store.has_unconfirmed_task(task));
         match service.map(|it| it.count) {
+            Some(Count::Fixed(count)) if total > count as usize && must_wait => Err(
+                "the master has not told yet whether its former instance still runs. Try again in a minute".to_owned(),
+            ),
             Some(Count::Fixed(count)) if total > count as usize => Err(format!(
                 "it would have {total} instances, and stop some. First run \
                  `mesos scale --no-wait {name} {total}`, or end tasks with `mesos kill`"
