@@ -28,10 +28,14 @@ pub(crate) async fn tell<P: Plan>(
         let listed = cluster.agents().await;
         if !listed.as_ref().is_err_and(|error| error.is_temporary()) {
             // A user who may not list the agents waits for none.
-            let agents = listed.unwrap_or_default().agents.into_iter();
+            let listed = listed.unwrap_or_default();
+            let agents = listed.agents.into_iter();
             let agents = agents.filter(|agent| needs.iter().any(|it| suits(agent, it, role)));
-            let ids = agents.filter_map(|agent| Some(agent.agent_info.id?.value));
-            let ids = ids.collect();
+            // An agent that has not returned to a new master yet may suit, too.
+            let infos = agents
+                .map(|agent| agent.agent_info)
+                .chain(listed.recovered_agents);
+            let ids = infos.filter_map(|info| Some(info.id?.value)).collect();
             framework.call(move |framework, context| framework.set_agents(ids, context));
         }
         tokio::time::sleep(INTERVAL).await;

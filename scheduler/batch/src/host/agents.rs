@@ -161,10 +161,12 @@ impl Agents {
             })
     }
 
-    /// Returns the IDs of the agents that would offer these needs if they were idle.
+    /// Returns the IDs of the agents that would offer these needs if they were idle. An agent that has not returned to a
+    /// new master yet may be one of them.
     fn suitable(&self, role: &Role, needs: &Quantities) -> BTreeSet<String> {
         let suits = |it: &Agent| {
-            it.makes_offers && it.total.allocatable_to(role).quantities().contains(needs)
+            it.address.is_none()
+                || it.makes_offers && it.total.allocatable_to(role).quantities().contains(needs)
         };
         self.all()
             .filter(|it| suits(it.1))

@@ -167,6 +167,10 @@ impl Site {
     }
 
     fn list_as(&mut self, id: &str, used: Option<usize>) {
+        self.list_beside(id, used, None);
+    }
+
+    fn list_beside(&mut self, id: &str, used: Option<usize>, other: Option<get_agents::Agent>) {
         self.wait(Duration::from_secs(6));
         let agent = |used| get_agents::Agent {
             agent_info: v1::AgentInfo {
@@ -182,7 +186,7 @@ impl Site {
             allocated_resources: cpus(used),
             ..Default::default()
         };
-        let agents = used.map(agent).into_iter().collect();
+        let agents = used.map(agent).into_iter().chain(other).collect();
         let list = AgentList {
             agents,
             quotas: None,
@@ -488,6 +492,28 @@ fn a_new_leader_forgets_the_masters_doubt_once_the_task_turns_up() {
     next.end(&tasks, TaskState::TaskRunning);
     next.wait(Duration::from_secs(20));
     assert_eq!(next.status(0).state, State::Running);
+}
+
+#[test]
+fn a_batch_that_starts_nowhere_waits_for_an_agent_that_has_not_returned_to_a_new_master() {
+    let mut site = Site::with(&[(1, 1)]);
+    let failure = TaskStatus {
+        state: TaskState::TaskFailed.into(),
+        reason: Some(Reason::ContainerLaunchFailed.into()),
+        ..Default::default()
+    };
+    let mut recovered = get_agents::Agent::default();
+    recovered.agent_info.id = Some(v1::AgentId {
+        value: "b".to_owned(),
+    });
+    for _ in 0..30 {
+        let tasks = site.offer(1);
+        site.update(&tasks, failure.clone());
+        site.list_beside("a", Some(0), Some(recovered.clone()));
+    }
+    assert_eq!(site.status(0).counts.failed, 0);
+    site.list(Some(0));
+    assert_eq!(site.status(0).counts.failed, 1);
 }
 
 #[test]
