@@ -34,7 +34,7 @@ pub use info::{
     Capabilities, Credentials, INPUT_FILE, ImageFiles, Input, Instruction, Kept, LaunchInfo,
     Namespaces, PROCEED, Root, Tmpfs, Volume,
 };
-pub use path_walk::open_folder_without_links;
+pub use path_walk::{open_folder_without_links, read_in_root};
 pub use supervisor::StatusRecord;
 use supervisor::Supervisor;
 use system::Linux;

@@ -2,8 +2,9 @@
 //! sandbox at any time, or into its image, to redirect what root does there.
 
 use std::ffi::OsStr;
-use std::io;
-use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::os::fd::{AsFd, AsRawFd as _, BorrowedFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Component, Path};
 
@@ -94,6 +95,28 @@ pub(crate) fn open_in_root(
     opened.pop().map_or_else(|| root.try_clone_to_owned(), Ok)
 }
 
+/// Reads a regular file as if `root` were the root folder. Returns `None` if there is no such file.
+///
+/// # Errors
+///
+/// Fails if it is something else, such as a pipe, or is larger than `max_bytes`.
+pub fn read_in_root(root: &Path, path: &Path, max_bytes: u64) -> io::Result<Option<Vec<u8>>> {
+    let found = match open_in_root(File::open(root)?.as_fd(), path, Missing::Fail) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        found => File::from(found?),
+    };
+    let metadata = found.metadata()?;
+    if !metadata.is_file() || metadata.len() > max_bytes {
+        let reason = format!("it is no regular file of at most {max_bytes} bytes");
+        return Err(io::Error::other(reason));
+    }
+    // The kernel's files in `/proc` have the length 0, so nothing is read from one that would block.
+    let mut bytes = Vec::new();
+    let file = File::open(format!("/proc/self/fd/{}", found.as_raw_fd()))?;
+    file.take(metadata.len()).read_to_end(&mut bytes)?;
+    Ok(Some(bytes))
+}
+
 fn open_entry(folder: BorrowedFd<'_>, name: &OsStr, missing: Missing) -> io::Result<OwnedFd> {
     let entry = create_and_open(folder, name, missing)?;
     if file_type(&entry)? == FileType::Symlink {
@@ -123,8 +146,6 @@ fn file_type(file: &OwnedFd) -> io::Result<FileType> {
 
 #[cfg(test)]
 mod tests {
-    use std::fs::File;
-
     use super::*;
 
     #[test]
@@ -143,6 +164,28 @@ mod tests {
             walk(path, Missing::CreateFolder).unwrap_err();
         }
         assert!(!folder.path().join("a/c").exists());
+    }
+
+    #[test]
+    fn only_small_regular_files_within_a_root_are_read() {
+        let folder = tempfile::tempdir().unwrap();
+        let root = folder.path();
+        std::fs::write(root.join("file"), "text").unwrap();
+        std::os::unix::fs::symlink("/file", root.join("inside")).unwrap();
+        std::os::unix::fs::symlink("/etc/passwd", root.join("outside")).unwrap();
+        mknodat(
+            File::open(root).unwrap(),
+            "pipe",
+            FileType::Fifo,
+            FILE_MODE,
+            0,
+        )
+        .unwrap();
+        let read = |path: &str, max_bytes| read_in_root(root, Path::new(path), max_bytes);
+        assert_eq!(read("/inside", 4).unwrap().unwrap(), b"text");
+        assert_eq!(read("/outside", 4).unwrap(), None);
+        read("/file", 3).unwrap_err();
+        read("/pipe", 4).unwrap_err();
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! The users of an image, by the rules of Docker's `USER`.
 
+use std::io;
 use std::path::Path;
 
 use images::Lease;
@@ -40,10 +41,24 @@ fn parse_id(text: &str) -> Option<u32> {
 
 impl Accounts {
     pub(crate) fn read(image: &Lease) -> Result<Self, ImageError> {
+        Self::read_with(|path| image.read(path, MAX_FILE_BYTES))
+    }
+
+    /// Reads the accounts of a running container, whose entry point may have added users or changed their IDs.
+    pub(crate) fn read_running(root: &Path, image: &Lease) -> Result<Self, ImageError> {
+        Self::read_with(
+            |path| match launch::read_in_root(root, path, MAX_FILE_BYTES)? {
+                // The process may have changed its root folder.
+                None => image.read(path, MAX_FILE_BYTES),
+                own => Ok(own),
+            },
+        )
+    }
+
+    fn read_with(file: impl Fn(&Path) -> io::Result<Option<Vec<u8>>>) -> Result<Self, ImageError> {
         let read = |path: &str| {
             let path = Path::new(path);
-            let bytes = image.read(path, MAX_FILE_BYTES);
-            let bytes = bytes.map_err(failed("read the image's", path))?;
+            let bytes = file(path).map_err(failed("read the image's", path))?;
             Ok::<_, ImageError>(String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned())
         };
         Ok(Self {

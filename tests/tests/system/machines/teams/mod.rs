@@ -246,6 +246,11 @@ fn run_databases(ann: Visit<'_>) {
         ann.run("mesos exec shop/redis redis-cli save")
             .ends_with("OK")
     );
+    ann.run("mesos exec --user root shop/redis -- sh -c 'echo late:x:4711:4711::/:/bin/sh >> /etc/passwd'");
+    assert!(
+        ann.run("mesos exec --user late shop/redis -- id -u")
+            .ends_with("4711")
+    );
     assert_eq!(ann.0.wait_until("curl -sf 10.0.0.2:8000/page"), "nginx");
     ann.0
         .wait_until(&ann.script("mesos logs shop/nginx | grep 'GET /page'"));

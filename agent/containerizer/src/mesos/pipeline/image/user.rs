@@ -181,7 +181,8 @@ impl Pipeline {
                  is confined (docker/confinement in --isolation)"
             )));
         };
-        let accounts = Accounts::read(&image)?;
+        let root = format!("/proc/{}/root", earlier(self.info.joins)?);
+        let accounts = Accounts::read_running(root.as_ref(), &image)?;
         let user = accounts.credentials(if name == "root" { "0" } else { name })?;
         let home = accounts.home(user.uid).to_owned();
         self.config.environment.push(("HOME".to_owned(), home));
