@@ -17,7 +17,7 @@ impl Runner {
     /// and endpoints are served at `address`, below its [`KIND`](runtime::Actor::KIND). Its tasks outlive
     /// this call by the `failover_timeout`, unless it has called [`teardown`](SchedulerDriver::teardown).
     ///
-    /// A person's login at a cluster from `mesos init` has no certificate. The node then makes its own, serves its
+    /// A login at a cluster from `mesos init` usually has no certificate. The node then makes its own, serves its
     /// endpoints by HTTPS, and exchanges no messages with other nodes.
     ///
     /// # Errors
@@ -111,7 +111,8 @@ impl Runner {
         use runtime::tls::{Tls, TlsError};
 
         let has_certificate = std::env::var_os("LIBPROCESS_SSL_CERT_FILE").is_some();
-        if client::settings::selected().is_none() || has_certificate {
+        let is_encrypted = client::settings::selected().is_some() || Tls::of_process()?.is_some();
+        if !is_encrypted || has_certificate {
             return Ok((config, None));
         }
         self.client = Some(Node::offline(runtime::World::Real));

@@ -136,3 +136,25 @@ fn a_member_runs_and_serves_a_framework() {
     assert!(member.wait().success());
     cluster.master.wait_for_lines(2, &["removing a framework"]);
 }
+
+/// The variables are those of `mesos logins add-framework` without `--address`.
+#[test]
+fn a_framework_login_without_a_certificate_serves_its_endpoints() {
+    if env::var_os("LIBPROCESS_SSL_CA_FILE").is_some() {
+        let runner = Runner::new("127.0.0.1:1", FrameworkInfo::default());
+        return runner.serve(([127, 0, 0, 1], 0).into(), Quitter).unwrap();
+    }
+    let certificates = Certificates::create();
+    let authority = certificates.path("ca.pem");
+    let mut framework = Command::new(env::current_exe().unwrap());
+    framework.args(["--no-capture", "--exact", thread::current().name().unwrap()]);
+    framework.env("LIBPROCESS_SSL_CA_FILE", &authority).envs([
+        ("LIBPROCESS_SSL_ENABLED", "true"),
+        ("LIBPROCESS_SSL_VERIFY_SERVER_CERT", "true"),
+        ("MESOS_TRANSPORT", "http"),
+    ]);
+    let framework = Process::start(&mut framework);
+    let line = framework.wait_for_line("listening at https://");
+    let url = format!("{}/quitter/role", line.rsplit(' ').next().unwrap());
+    assert_eq!(curl(&["--insecure", &url], &authority).unwrap(), "*");
+}
