@@ -46,7 +46,8 @@ pub(super) fn page(visit: &Visit<'_>, name: &Name) -> Option<Response> {
     subjects.first()?;
     let statuses = subjects.iter().map(|subject| &subject.status);
     let has_member = |is_stopped: &bool| {
-        (statuses.clone()).any(|status| status.stops_with_group && status.is_stopped == *is_stopped)
+        (subjects.iter())
+            .any(|member| member.status.stops_with_group && member.is_stopped() == *is_stopped)
     };
     let [services, jobs] = [false, true].map(|are_jobs| {
         let mut rows = workloads::rows(visit, are_jobs);

@@ -159,6 +159,11 @@ pub(super) fn select_task<'a>(workload: &'a Workload, text: &str) -> Option<&'a 
 }
 
 impl Subject<'_> {
+    /// Returns whether it is a service or a job that `mesos start` would start.
+    pub(super) fn is_stopped(&self) -> bool {
+        self.status.is_stopped || self.workload.spec().job().is_some_and(|job| job.stopped)
+    }
+
     fn upper(&self, chosen: Option<&str>, versions: &[VersionStatus]) -> Result<Upper<'_>, Error> {
         let (visit, workload) = (self.visit, self.workload);
         let version = visit.call.version(workload)?;
@@ -296,7 +301,7 @@ impl Subject<'_> {
             .filter(|_| !is_job && is_present)
             .map(safe),
             self.visit
-                .switch(name, self.status.is_stopped)
+                .switch(name, self.is_stopped())
                 .filter(|_| is_present),
             self.button("Remove", "workloads", "?force=true", remove)
                 .map(|it| Button {

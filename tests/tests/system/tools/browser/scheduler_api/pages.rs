@@ -44,6 +44,9 @@ fn the_pages_lead_to_trouble_and_output_and_their_buttons_work() {
     browser.click("#runs tbody tr:last-child a", "Output");
     browser.wait_until("output.innerText.includes('report first')");
     browser.check_looks("scheduler-job");
+    browser.click("button", "Stop");
+    browser.click("button", "Start");
+    browser.wait_for_text("Stop");
     browser.click("button", "Remove");
     browser.wait_until("location.pathname == '/' && !document.querySelector('#jobs a')");
 }
