@@ -231,7 +231,7 @@ impl ListedTask for Entry<'_> {
     }
 
     fn requested(&self) -> Amounts {
-        Amounts::from(&Resources::from_proto_lossy(self.resources))
+        Amounts::of_task(&Resources::from_proto_lossy(self.resources))
     }
 
     fn used(&self) -> Sample {

@@ -107,7 +107,7 @@ async fn show_task(
         ("Sandbox", &sandbox::path(task)),
     ]);
     if is_active(task) && agent.is_some() {
-        let requested = Amounts::from(&resources);
+        let requested = Amounts::of_task(&resources);
         text += &show_use(cluster, &query, &requested, &requested).await;
     }
     writeln!(text, "\nHistory")?;

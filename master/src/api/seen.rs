@@ -237,7 +237,7 @@ impl ListedTask for SeenTask<'_> {
     }
 
     fn requested(&self) -> Amounts {
-        self.task.resources().into()
+        Amounts::of_task(self.task.resources())
     }
 
     fn used(&self) -> Sample {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{FrameworkId, Resources, TaskId};
+use crate::{FrameworkId, Resource, Resources, TaskId};
 
 /// Name of the agent's actor that answers requests for usage.
 pub const SAMPLER: &str = "usage-sampler";
@@ -47,6 +47,17 @@ pub struct Amounts {
     pub mem_bytes: u64,
     /// Disk space.
     pub disk_bytes: u64,
+}
+
+impl Amounts {
+    /// Returns the amounts that a task has requested. One that has a volume without a size has requested no amount of disk.
+    pub fn of_task(resources: &Resources) -> Self {
+        let mut amounts = Self::from(resources);
+        if resources.iter().any(Resource::is_unsized_volume) {
+            amounts.disk_bytes = 0;
+        }
+        amounts
+    }
 }
 
 impl From<&Resources> for Amounts {
