@@ -9,7 +9,7 @@ use clap::Command;
 const LIST_WORDS: [&str; 2] = ["list", "ls"];
 
 /// Nouns of other programs, with our command for their list.
-const NOUNS: [(&str, &str); 7] = [
+const NOUNS: [(&str, &str); 9] = [
     ("service", "status"),
     ("services", "status"),
     ("job", "status"),
@@ -17,10 +17,14 @@ const NOUNS: [(&str, &str); 7] = [
     ("volume", "volumes"),
     ("node", "agents"),
     ("nodes", "agents"),
+    ("task", "ps"),
+    ("tasks", "ps"),
 ];
 
 /// The variables from which the programs `mesos-services` and `mesos-jobs` may take their file.
 const PROGRAM_VARIABLES: [&str; 2] = ["MESOS_SERVICES", "MESOS_JOBS"];
+
+const SECRET_ADVICE: &str = "`mesos secrets set NAME` reads the value from standard input.";
 
 /// Returns our words for a command line, which begins with the program. The error is advice for the user.
 pub(super) fn translate(
@@ -41,7 +45,10 @@ pub(super) fn translate(
     let ours = |noun: &str| NOUNS.iter().find(|it| it.0 == noun).map(|it| it.1);
     let has_file = PROGRAM_VARIABLES.iter().any(|it| env::var_os(it).is_some());
     match texts[..] {
-        [noun @ ("service" | "job" | "volume" | "node" | "nodes"), ..] if is_program(noun) => {}
+        [
+            noun @ ("service" | "job" | "volume" | "node" | "nodes" | "task" | "tasks"),
+            ..,
+        ] if is_program(noun) => {}
         ["deploy", ref flags @ ..] if flags.contains(&"-dry-run") => {
             return Err("Write --dry-run, with two hyphens.");
         }
@@ -53,7 +60,12 @@ pub(super) fn translate(
         }
         ["token", "list" | "ls", ..] => drop(own.splice(..2, ["tokens".into()])),
         ["secret" | "secrets", "create", ..] => {
-            return Err("`mesos secrets set NAME` reads the value from standard input.");
+            return Err(SECRET_ADVICE);
+        }
+        ["secret" | "secrets", "set", name, value]
+            if !name.starts_with('-') && !value.starts_with('-') =>
+        {
+            return Err(SECRET_ADVICE);
         }
         [
             "service" | "job",
@@ -68,6 +80,9 @@ pub(super) fn translate(
             return Err(
                 "`watch mesos status` repeats the list, and `mesos top --watch` the use of resources.",
             );
+        }
+        [verb @ ("undrain" | "uncordon"), ..] if !is_program(verb) => {
+            return Err("`mesos reactivate HOST` lets a drained agent take tasks again.");
         }
         ["job", "run" | "plan", ..] => {
             return Err(

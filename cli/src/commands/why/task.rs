@@ -27,8 +27,8 @@ const PULLING: &str = "Pulling ";
 const fn advice(exit: Option<Exit>) -> &'static str {
     match exit {
         Some(Exit::Status(127)) => {
-            "Status 127 means that a program was not found. A task starts in an empty folder on its agent: install the \
-             program there, or bring it along by `files`, `fetch` or an image, or by --file of `mesos run`.\n"
+            "Status 127 means that a program or a library was not found. Without an image, a task starts in an empty \
+             folder on its agent: install the program there, or bring it along by `files`, `fetch` or --file of `mesos run`.\n"
         }
         Some(Exit::Status(0)) => {
             "A service must stay in the foreground. For a command that ends, write `job:`.\n"

@@ -151,6 +151,17 @@ async fn way_back(scheduler: &Scheduler<'_>, name: &str) -> String {
     }
 }
 
+/// Returns a further sentence if a service has an image, since a deployment keeps the meaning of its tag.
+async fn pull_hint(scheduler: &Scheduler<'_>, name: &str) -> &'static str {
+    let path = format!("workloads/{name}");
+    match timeout(HINT_TIMEOUT, scheduler.get::<Status>(&path)).await {
+        Ok(Ok(status)) if status.image_digest.is_some() => {
+            "\nIf the fix is a new image under the same tag, deploy with --pull."
+        }
+        _ => "",
+    }
+}
+
 /// Returns a further sentence if a reverted deployment had new services. `mesos why` doesn't find them any more.
 async fn removed(scheduler: &Scheduler<'_>, id: &DeploymentId) -> String {
     let deployment = scheduler
@@ -191,11 +202,13 @@ async fn conclude(
     let Some(revert) = reverted_by else {
         let name = unfinished_service(scheduler, id).await;
         let way_back = way_back(scheduler, &name).await;
-        return Err(match way_back.is_empty() {
-            true => format!("It was not reverted: deploy a fix, or use `mesos remove {name}`."),
-            false => format!("It was not reverted: wait for it, or deploy a fix.{way_back}"),
-        }
-        .into());
+        let advice = if way_back.is_empty() {
+            format!("deploy a fix, or use `mesos remove {name}`.")
+        } else {
+            format!("wait for it, or deploy a fix.{way_back}")
+        };
+        let pull = pull_hint(scheduler, &name).await;
+        return Err(format!("It was not reverted: {advice}{pull}").into());
     };
     let mut outcome = wait(scheduler, &revert, warnings).await?;
     // If another service of the deployment fails later, a further revert takes the place of the first.
