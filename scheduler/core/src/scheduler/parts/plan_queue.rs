@@ -22,12 +22,16 @@ impl PlanQueue {
     pub(crate) fn watch(&mut self, workload: &Workload, wait: Option<&Wait>, plan: &Plan) {
         let name = &workload.name;
         set_member(&mut self.cluster_watchers, name, plan.watches_cluster);
-        if let Some(Wait::For(first)) = wait {
-            // The failure of any of its jobs ends the wait, too.
-            for awaited in workload.gates.jobs.keys().chain([first]) {
-                let dependents = self.dependents.entry(awaited.clone()).or_default();
-                dependents.insert(name.clone());
-            }
+        let first = match wait {
+            Some(Wait::For(first)) => first,
+            // Any entry has it planned again after a new definition, which may give it a dependency to wait for.
+            Some(Wait::Agents) => name,
+            _ => return,
+        };
+        // The failure of any of its jobs ends the wait, too.
+        for awaited in workload.gates.jobs.keys().chain([first]) {
+            let dependents = self.dependents.entry(awaited.clone()).or_default();
+            dependents.insert(name.clone());
         }
     }
 
