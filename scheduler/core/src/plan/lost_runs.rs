@@ -99,7 +99,9 @@ impl Runs {
             if run.number > attempt.number || is_same_active(run) {
                 continue;
             }
-            if run.launches == 0 && run.cause.is_automatic() {
+            // A user has been told the number of a requested run.
+            let is_new_deployment = run.cause.deployment().is_some() && run.doubt.is_none();
+            if run.launches == 0 && (run.cause.is_automatic() || is_new_deployment) {
                 self.total += 1;
                 run.number = self.total;
             } else if run.number < attempt.number

@@ -36,7 +36,7 @@ use thiserror::Error;
 
 use crate::state::{
     Acknowledgement, Delay, Deployment, DeploymentId, Failure, FormerPort, Gates, Instance, Owner,
-    Restored, Revision, Runs, Secret, Stage, State, Uptime, Volume, VolumeName, Workload,
+    Restored, Revision, Runs, Secret, Stage, State, Takeover, Uptime, Volume, VolumeName, Workload,
 };
 use crate::{InstanceId, Name, Timestamp, Version};
 
@@ -52,7 +52,7 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// and checks that only gate. Format 8 has added the records of volumes and of the tasks that were given up.
 /// Format 9 has added resolved images and their gate, the files of containers, stopped services, `restart: never`,
 /// and detached batches. Format 10 has added further private networks, and ports with `mode: host`.
-/// Format 11 has added the revision, the causes of runs, the doubt after a restore, the result `Unknown`, the details
+/// Format 11 has added the revision, the open takeover, the causes of runs, the doubt after a restore, the result `Unknown`, the details
 /// of failures, and checks at the proxy's address.
 const FORMAT: u32 = 11;
 
@@ -135,6 +135,8 @@ struct Header {
     launched: Timestamp,
     #[serde(default)]
     revision: Timestamp,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    open_takeover: Option<Takeover>,
     #[serde(default)]
     uptime: Uptime,
 }
@@ -206,6 +208,7 @@ impl Header {
             version: state.version,
             launched: state.launched,
             revision: state.revision,
+            open_takeover: state.open_takeover,
             uptime: state.uptime.clone(),
         }
     }
@@ -429,6 +432,7 @@ pub fn load(records: &Records) -> Result<State, RecordError> {
         (state.framework_id, state.version) = (header.framework_id, header.version);
         (state.launched, format) = (header.launched, header.format);
         (state.uptime, state.revision) = (header.uptime, header.revision);
+        state.open_takeover = header.open_takeover;
     }
     let mut past = Vec::new();
     for (key, value) in records {

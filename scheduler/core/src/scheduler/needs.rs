@@ -24,6 +24,7 @@ impl Needs<'_> {
             || self.store.awaits_destination();
         plans.watches_cluster()
             || self.store.restored.is_some()
+            || self.store.open_takeover.is_some()
             || self.store.awaiting_images().next().is_some()
             || self.watches_agents()
             || self.agents.are_ports_wanted()

@@ -33,6 +33,9 @@ impl Scheduler {
         proxies::narrow_inherited_routes(&self.store, &self.session, &mut self.ports, turn.now);
         proxies::update_service(&mut self.store, &self.settings, &self.ports, turn);
         self.plan_changed(turn);
+        if self.memories.is_complete() || self.store.doubt().is_some() {
+            self.store.close_takeover();
+        }
         self.images.send(turn);
         let routing = self.ports.take_routing(&self.store);
         turn.effects.extend(routing.map(Effect::Route));

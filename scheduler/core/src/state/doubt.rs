@@ -26,6 +26,20 @@ pub struct Doubt {
     pub has_lost_agent: bool,
 }
 
+/// A leader's takeover of the state. It is stored if that leader launches before all agents have answered, since its
+/// launches would hide from the next leader that the state was old.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Takeover {
+    /// The time of the leader's election.
+    pub elected: Timestamp,
+    /// The revision that it has inherited.
+    pub revision: Timestamp,
+    /// The latest version that it has inherited.
+    pub version: Version,
+    /// The revision of its first launch. Only a lost state can have launched between `revision` and this one.
+    pub first_launch: Timestamp,
+}
+
 /// The lost state's part in a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -34,7 +34,7 @@ pub use availability::Availability;
 pub use balance::{Move, Rebalance};
 pub use container_files::ContainerFiles;
 pub use deployment::{Action, ActionKind, Deployment, Outcome};
-pub use doubt::{Doubt, RunDoubt};
+pub use doubt::{Doubt, RunDoubt, Takeover};
 pub use finished::FinishedInstance;
 pub use gates::{Gates, ImageGate};
 pub use image::{ExposedPort, ImageDeclarations};
@@ -67,6 +67,8 @@ pub struct State {
     pub launched: Timestamp,
     /// The revision of the latest launch. It only grows, and agents remember the highest that they have seen.
     pub revision: Timestamp,
+    /// The oldest takeover about which some agent has not answered yet.
+    pub open_takeover: Option<Takeover>,
     /// The time that counts for timeouts.
     pub uptime: Uptime,
     /// Services and jobs, also removed ones that still have tasks or volumes. See [`Self::workload`].

@@ -8,7 +8,7 @@ use messages::v1::task_status::Reason;
 use scheduler_core::records::Records;
 use scheduler_core::request::{Change, Refusal, Request};
 use scheduler_core::spec::{After, Job, Trigger};
-use scheduler_core::state::{JobTrouble, Obstacle, RunResult};
+use scheduler_core::state::{JobTrouble, Obstacle, Outcome, RunResult};
 
 use crate::cluster::{Cluster, job, name, put, service};
 use crate::group_volumes::trigger;
@@ -131,23 +131,52 @@ fn no_launch_erases_the_memory_of_an_agent_that_is_silent_at_first() {
     assert_eq!(starts(&cluster, "job"), [1, 2, 3, 4, 5]);
 }
 
-/// A known failure: see tests/sim/known-failures.json.
 #[test]
-#[should_panic(expected = "each run must start once")]
 fn an_older_state_is_noticed_although_its_first_leader_has_launched_and_died() {
     let (mut cluster, export) = with_three_later_runs(0);
     cluster.records = export;
     cluster.loses_recalls = true;
     cluster.restart_after(Duration::from_secs(1));
-    cluster.deploy(put("web", service("web", 2, |_| {})));
+    cluster.start(put("web", service("web", 2, |_| {})));
+    while cluster.count("web") == 0 {
+        cluster.step();
+    }
     cluster.loses_recalls = false;
     cluster.restart_after(Duration::from_secs(1));
     cluster.pass(60);
+    assert_eq!(starts(&cluster, "job"), [1, 2, 3, 4, 5]);
+}
+
+/// A known failure: see tests/sim/known-failures.json.
+#[test]
+#[should_panic(expected = "each run must start once")]
+fn an_unmarked_older_state_repeats_no_run_while_its_agents_are_silent() {
+    let (mut cluster, export) = with_three_later_runs(0);
+    cluster.records = export;
+    cluster.loses_recalls = true;
+    cluster.restart_after(Duration::from_secs(1));
+    cluster.pass(5);
     assert_eq!(
         starts(&cluster, "job"),
-        [1, 2, 3, 4, 5],
+        [1, 2, 3, 4],
         "each run must start once"
     );
+}
+
+#[test]
+fn leaders_that_launch_before_the_agents_answer_see_no_restore_in_that() {
+    let (mut cluster, _) = with_three_later_runs(0);
+    cluster.loses_recalls = true;
+    for name in ["web", "api"] {
+        cluster.restart_after(Duration::from_secs(1));
+        cluster.deploy(put(name, service(name, 2, |_| {})));
+        assert!(cluster.scheduler.state().open_takeover.is_some());
+    }
+    cluster.loses_recalls = false;
+    cluster.restart_after(Duration::from_secs(1));
+    cluster.pass(60);
+    let state = cluster.scheduler.state();
+    assert_eq!((&state.restored, state.open_takeover), (&None, None));
 }
 
 #[test]
@@ -451,4 +480,29 @@ fn a_deployments_run_does_not_get_the_number_of_a_lost_one() {
         cluster.pass(60);
         assert_eq!(starts(cluster, "job"), [1, 2, 3], "{is_marked}");
     }
+}
+
+// Seed 49000963 of `shared`.
+#[test]
+fn a_deployments_run_that_has_not_started_gives_its_number_to_a_lost_one() {
+    let cluster = &mut Cluster::with_addresses(2);
+    cluster.deploy(version(0));
+    let export = cluster.records.clone();
+    cluster.deploy(version(1));
+    cluster.records = export;
+    cluster.withheld.extend(cluster.free.keys().cloned());
+    let ahead = cluster.launched[1].agent_id.value.clone();
+    cluster.away.insert(ahead);
+    cluster.restart_after(Duration::from_secs(1));
+    let deployment = cluster.start(version(2));
+    cluster.pass(5);
+    assert_eq!(cluster.workload("job").gates.run, Some(2));
+
+    cluster.away.clear();
+    cluster.pass(10);
+    assert_eq!(cluster.workload("job").gates.run, Some(3));
+    cluster.withheld.clear();
+    cluster.restart_after(Duration::from_secs(1));
+    assert_eq!(cluster.finish(&deployment, |_| {}), Outcome::Succeeded);
+    assert_eq!(starts(cluster, "job"), [1, 2, 3]);
 }

@@ -10,7 +10,7 @@ use messages::v1::{TaskState, TaskStatus};
 use model::AgentId;
 
 use super::ends::TaskEnd;
-use super::{restore, runs};
+use super::{restore, rollouts, runs};
 use crate::scheduler::parts::{Agents, ListState, Memories, Session, Store};
 use crate::scheduler::update::Update;
 use crate::scheduler::{ClockStep, Effect, MissingAgents, Turn};
@@ -26,6 +26,9 @@ pub(crate) fn answered(
     mut answer: Recalled,
     turn: &mut Turn<'_, '_>,
 ) {
+    for launch in &answer.launches {
+        store.check_open_takeover(Timestamp(launch.note.revision));
+    }
     answer
         .launches
         .retain(|launch| !store.is_own_revision(Timestamp(launch.note.revision)));
@@ -137,10 +140,11 @@ fn take_over(
     let workload = store.workload(&name)?.clone();
     let job = workload.spec().job()?;
     let launched = Timestamp(launch.note.revision).min(turn.now);
+    let index = store.edit(&name)?.runs.take_over(job, note, launched);
+    rollouts::follow_runs(store, &workload);
     let runs = &mut store.edit(&name)?.runs;
-    let index = runs.take_over(job, note, launched)?;
     let is_latest = !runs.has_later_launch(note.number);
-    let run = runs.active.get_mut(index)?;
+    let run = runs.active.get_mut(index?)?;
     // The state knows better about a later attempt, and about one that it has launched itself.
     if run.launches > note.launches || (run.launches == note.launches && run.doubt.is_none()) {
         return None;

@@ -3,6 +3,7 @@
 //!
 //! A job that runs on deployment has the same stages. Its rollout is one run.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::runs;
@@ -11,7 +12,7 @@ use crate::plan::{Progress, Wait};
 use crate::request::{Accepted, Answer, Refusal};
 use crate::scheduler::admission::Edits;
 use crate::scheduler::parts::Store;
-use crate::state::{Gates, Outcome, Stage, Workload};
+use crate::state::{Gates, Outcome, Run, Stage, Workload};
 use crate::{Name, Timestamp};
 
 /// Begins the rollout of a workload that waits, or returns why it can't begin.
@@ -90,6 +91,30 @@ fn start_jobs(store: &mut Store, workload: &Workload, now: Timestamp) -> Option<
         }
     }
     review_runs(store, &workload.name)
+}
+
+/// Gives the gates the new numbers of a job's runs, which have made way for those of a lost state.
+pub(super) fn follow_runs(store: &mut Store, before: &Workload) {
+    let Some(job) = store.workloads.get(&before.name).cloned() else {
+        return;
+    };
+    let renumbered = |run: &Run| {
+        let number = job.runs.of_deployment(run.cause.deployment()?)?;
+        (number != run.number).then_some((run.number, number))
+    };
+    let numbers: BTreeMap<_, _> = before.runs.active.iter().filter_map(renumbered).collect();
+    if numbers.is_empty() {
+        return;
+    }
+    for name in store.workloads.clone().keys() {
+        if let Some(Workload { gates, .. }) = store.edit(name) {
+            let own = gates.run.as_mut().filter(|_| *name == job.name);
+            let awaited = gates.jobs.get_mut(&job.name).and_then(Option::as_mut);
+            for number in own.into_iter().chain(awaited) {
+                *number = numbers.get(number).copied().unwrap_or(*number);
+            }
+        }
+    }
 }
 
 /// Passes the gates whose runs have succeeded. Returns a failure, or a job that still runs.

@@ -98,9 +98,12 @@ impl Memories {
                 attempts.entry(agent).or_default().insert(task);
             }
         }
+        let inherited = state
+            .open_takeover
+            .map_or(state.revision, |open| open.revision);
         Self {
             framework: state.framework_id.clone(),
-            after: state.doubt().map_or(state.revision, |doubt| doubt.revision),
+            after: state.doubt().map_or(inherited, |doubt| doubt.revision),
             attempts,
             former_ids,
             ..Self::default()
@@ -117,6 +120,11 @@ impl Memories {
             || !self.awaited.is_empty()
             || !self.queued.is_empty()
             || (self.is_restoring && !self.expected.is_empty())
+    }
+
+    /// Returns whether all listed agents have answered, or have had [`RETURN_TIME`] for that.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.framework.is_none() || (!self.is_asking() && self.expected.is_empty())
     }
 
     pub(crate) fn note_doubt(&mut self, doubt: Option<&Doubt>) {

@@ -268,6 +268,9 @@ impl Store {
             .times_mut()
             .for_each(|it| step.move_past(it));
         step.move_past(&mut self.launch_times.elected);
+        if let Some(open) = &mut self.state.open_takeover {
+            step.move_past(&mut open.elected);
+        }
         if self.doubt().is_some()
             && let Some(doubt) = self
                 .restored_mut()

@@ -3,7 +3,7 @@
 use model::TaskId;
 
 use crate::scheduler::parts::Store;
-use crate::state::{Run, State};
+use crate::state::{Run, State, Takeover};
 use crate::{Name, Timestamp, Version};
 
 #[derive(Debug, Clone, Default)]
@@ -45,9 +45,37 @@ impl Store {
     pub(crate) fn record_launch(&mut self, id_time: Timestamp, now: Timestamp) -> Timestamp {
         let revision = now.max(Timestamp(self.revision.0 + 1));
         (self.state.launched, self.state.revision) = (self.launched.max(id_time), revision);
-        let first = self.launch_times.own.map_or(revision, |(first, _)| first);
-        self.launch_times.own = Some((first, revision));
+        let times = &mut self.launch_times;
+        if times.own.is_none() {
+            self.state.open_takeover.get_or_insert(Takeover {
+                elected: times.elected,
+                revision: times.inherited,
+                version: times.inherited_version,
+                first_launch: revision,
+            });
+        }
+        let first = times.own.map_or(revision, |(first, _)| first);
+        times.own = Some((first, revision));
         revision
+    }
+
+    /// Continues the open takeover as this leader's own, if a launch shows that the state was old at that takeover.
+    pub(crate) fn check_open_takeover(&mut self, launch: Timestamp) {
+        if let Some(open) = self.state.open_takeover
+            && open.revision < launch
+            && launch < open.first_launch
+        {
+            let times = &mut self.launch_times;
+            let latest = times.own.map_or(times.inherited, |(_, latest)| latest);
+            times.own = Some((open.first_launch, latest));
+            times.elected = open.elected;
+            times.inherited = open.revision;
+            times.inherited_version = open.version;
+        }
+    }
+
+    pub(crate) fn close_takeover(&mut self) {
+        self.state.open_takeover = None;
     }
 
     pub(crate) fn has_launched(&self) -> bool {
