@@ -579,9 +579,15 @@ impl Operator {
         Some(())
     }
 
-    /// Deploys the service that this one uses again, if it was removed. The scheduler refuses the user without it.
+    /// Deploys the service that this one uses or whose network it joins again, if it was removed. The scheduler refuses
+    /// this one without it.
     async fn restore_used(&mut self, service: &Service) -> Option<()> {
-        let used = (service.after).filter(|it| service.uses && self.wanted[*it].is_none())?;
+        let mut needed = service
+            .after
+            .filter(|_| service.uses)
+            .into_iter()
+            .chain(service.front);
+        let used = needed.find(|other| self.wanted[*other].is_none())?;
         let job = self.site.plan.workloads[used].service()?.job;
         let all = [used].into_iter().chain(job);
         let all = Vec::from_iter(all.map(|it| self.next_settings(it, Flaw::None, 1)));
