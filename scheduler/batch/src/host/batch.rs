@@ -275,12 +275,11 @@ impl Batch {
             job.last_launch < task.number
                 || (has_finished && job.last_launch == task.number && job.repeats > 0)
         };
-        // Only a result that can be fetched is better than a later task, or than a lost result.
+        // Only a result that can be fetched is better than a later task, or than an earlier result.
         let has_result = has_finished && !is_away;
-        let replaces_result = has_result && self.results.removed.contains(&index);
         let is_open = |job: &Job| {
             if job.has_finished() {
-                replaces_result && job.last_launch < task.number
+                has_result && job.last_launch < task.number
             } else {
                 is_news(job)
             }
@@ -296,9 +295,15 @@ impl Batch {
             self.cancelled.remove(&index);
             self.header.has_strays = true;
         }
-        self.commands.restart(index);
-        if self.results.removed.remove(&index) {
-            self.list_results(now);
+        if self
+            .commands
+            .jobs()
+            .get(index)
+            .is_some_and(Job::has_finished)
+        {
+            self.restart(&[index].into(), now);
+        } else {
+            self.commands.restart(index);
         }
         self.tasks.insert(task);
         self.note_change(index);
@@ -405,6 +410,12 @@ impl Batch {
                 ..self.commands.settings().clone()
             });
         }
+        (self.header.stop, self.header.is_collected) = (None, false);
+        self.restart(chosen, now);
+    }
+
+    /// Forgets the results of these commands, and lists the others anew.
+    fn restart(&mut self, chosen: &BTreeSet<usize>, now: Duration) {
         self.commands.edit_jobs(|jobs| {
             for index in chosen {
                 jobs.get_mut(*index).into_iter().for_each(Job::restart);
@@ -414,7 +425,6 @@ impl Batch {
             self.results.removed.remove(index);
             self.note_change(*index);
         }
-        (self.header.stop, self.header.is_collected) = (None, false);
         self.list_results(now);
     }
 }
