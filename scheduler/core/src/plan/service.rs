@@ -306,7 +306,11 @@ impl<'a> Planner<'a, '_> {
 
     /// Counts an instance as ending, or gives it up if its agent is unreachable. Returns whether it counts.
     fn await_end(&mut self, instance: &'a Instance) -> bool {
-        if instance.phase == Phase::Unreachable && !self.workload.needs_proof_of_end(instance) {
+        let workload = self.workload;
+        if instance.phase == Phase::Unreachable
+            && (!workload.needs_proof_of_end(instance)
+                || self.situation.unknown.has_later_task(workload, instance))
+        {
             self.plan.give_up.push(instance.id.clone());
             return false;
         }

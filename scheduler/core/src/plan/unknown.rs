@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Launch;
 use crate::spec::Service;
-use crate::state::{Doubt, Obstacle, Restored, Workload, instance_of};
+use crate::state::{Doubt, Instance, Obstacle, Restored, Workload, instance_of};
 use crate::{InstanceId, Timestamp, VolumeId};
 
 /// The facts about such tasks and volumes.
@@ -37,6 +37,16 @@ impl Unknown<'_> {
     pub(super) fn has_tasks_of(&self, workload: &Workload) -> bool {
         self.restored
             .is_some_and(|it| it.tasks_of(&workload.name).next().is_some())
+    }
+
+    /// Returns whether a lost state has launched a later task of an instance, and so was done with the known one.
+    pub(super) fn has_later_task(&self, workload: &Workload, instance: &Instance) -> bool {
+        let Some((restored, (_, own))) = self.restored.zip(instance_of(&instance.task_id)) else {
+            return false;
+        };
+        let unknown = restored.tasks_of(&workload.name);
+        let mut unknown = unknown.filter_map(|(task, _)| instance_of(task));
+        unknown.any(|(id, number)| id == instance.id && number > own)
     }
 
     /// Returns the launches that may go ahead, and the reason why something waits.

@@ -99,6 +99,28 @@ fn the_newest_copy_wins_after_a_restore() {
 }
 
 #[test]
+fn a_moved_database_is_adopted_although_its_former_machine_is_lost_with_the_servers() {
+    for is_shared in [false, true] {
+        let cluster = &mut with_database(is_shared);
+        let export = cluster.records.clone();
+        let former = cluster.agents()[0].to_owned();
+        move_database(cluster);
+        let running = cluster.running.clone();
+        cluster.away.insert(former.clone());
+        restore_records(cluster, export);
+        cluster.restart_after(Duration::from_secs(60));
+        cluster.pass(15);
+        cluster.away.clear();
+        cluster.cut_off(&former);
+        cluster.pass(30);
+        let known = cluster.workload("shop/db").tasks();
+        let known: Vec<_> = known.map(|task| task.task_id.as_str()).collect();
+        assert!(running.keys().eq(known), "{is_shared}");
+        assert_eq!(cluster.running, running);
+    }
+}
+
+#[test]
 fn a_replaced_copy_never_serves_while_its_successor_is_away() {
     in_all_ways(|cluster, is_marked| {
         let export = cluster.records.clone();
