@@ -111,8 +111,10 @@ impl Runner {
         use runtime::tls::{Tls, TlsError};
 
         let has_certificate = std::env::var_os("LIBPROCESS_SSL_CERT_FILE").is_some();
-        let is_encrypted = client::settings::selected().is_some() || Tls::of_process()?.is_some();
-        if !is_encrypted || has_certificate {
+        // Without a person's login, the driver keeps an encryption that the caller has given the node.
+        let has_login = client::settings::selected().is_some()
+            || (config.tls.is_none() && Tls::of_process()?.is_some());
+        if !has_login || has_certificate {
             return Ok((config, None));
         }
         self.client = Some(Node::offline(runtime::World::Real));
