@@ -39,14 +39,8 @@ fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
         Layout::Volumes => share(count).min(count.saturating_sub(1)),
         Layout::Singleton | Layout::Filler => 0,
     };
-    // Between the decision and its kill, the user may have asked for fewer, and then for more again.
-    let decided = truth
-        .stops
-        .get(&victim.launch.task)
-        .map_or(truth.now, |stop| stop.at);
-    let since = truth.wishes_since(workload, decided).iter();
-    let least = since.map(|wish| wish.count).min()?? as usize;
-    let minimum = minimum_of(count.min(least).min(truth.count_at_stop(victim)?));
+    // The user may have asked for more again, after the scheduler had begun this stop.
+    let minimum = minimum_of(count.min(truth.count_at_stop(victim)?));
     if minimum == 0 || !victim.answers() {
         return None;
     }
