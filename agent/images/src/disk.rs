@@ -204,6 +204,13 @@ impl Drop for Staging {
     }
 }
 
+impl Drop for Disk {
+    /// Closing is not enough: a child that another thread is just starting shares the lock until it runs its program.
+    fn drop(&mut self) {
+        let _ = self.root.unlock();
+    }
+}
+
 /// Opens the store's root, and makes sure that it is this agent's alone.
 fn lock(path: &Path) -> io::Result<File> {
     // The default is in `/tmp`, where any user could have prepared a store, or could swap it later.
