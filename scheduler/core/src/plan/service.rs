@@ -199,21 +199,25 @@ impl<'a> Planner<'a, '_> {
         min_available.min(self.wanted.saturating_sub(1))
     }
 
-    /// Lets up to `most` finished instances of the target take the place of running ones, and returns them. The others
-    /// are forgotten.
+    /// Lets up to `most` finished instances of the target take the place of running ones, and returns them.
+    ///
+    /// Only those beyond the service's count are forgotten. One that a running instance displaces counts again if that
+    /// instance is lost, since the work has been done.
     fn count_finished(
         &mut self,
         may_count: impl Fn(&InstanceId) -> bool,
         most: usize,
     ) -> BTreeSet<&'a InstanceId> {
-        let mut counted = BTreeSet::new();
+        let mut kept = Vec::new();
         for (id, _) in self.workload.finished_with(self.target.config) {
-            if self.service.restart != Restart::Always && counted.len() < most && may_count(id) {
-                counted.insert(id);
+            if self.service.restart != Restart::Always && kept.len() < self.wanted && may_count(id)
+            {
+                kept.push(id);
             } else {
                 self.plan.forget_finished.push(id.clone());
             }
         }
+        let counted: BTreeSet<_> = kept.into_iter().take(most).collect();
         self.wanted -= counted.len();
         counted
     }

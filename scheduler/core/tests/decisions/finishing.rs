@@ -141,9 +141,8 @@ fn a_restore_forgets_no_finished_instance_for_one_that_it_has_replaced() {
     assert_eq!(cluster.launched.len(), 2);
 }
 
-/// A known failure: see tests/sim/known-failures.json.
+// Seed 60000804 of `order`.
 #[test]
-#[should_panic(expected = "the finished instance has run again")]
 fn a_finished_instance_stays_so_when_the_one_that_it_has_replaced_returns_and_is_gone() {
     let cluster = &mut Cluster::new(2);
     cluster.deploy(put("init", on_failure("slow", 1, false)));
@@ -162,4 +161,19 @@ fn a_finished_instance_stays_so_when_the_one_that_it_has_replaced_returns_and_is
     cluster.pass(400);
     let launches = cluster.launched.len();
     assert_eq!(launches, 2, "the finished instance has run again");
+}
+
+#[test]
+fn scaling_down_beside_a_finished_instance_neither_kills_nor_repeats_work() {
+    with_and_without_failovers(2, |cluster| {
+        cluster.deploy(put("init", on_failure("slow", 2, false)));
+        let tasks = [0, 1].map(|index| cluster.launched[index].task_id.value.clone());
+        finish(cluster, &tasks[0]);
+        cluster.deploy(Change::Scale(name("init"), 1));
+        assert_eq!(cluster.count("slow"), 1);
+        finish(cluster, &tasks[1]);
+        cluster.pass(100);
+        assert_eq!(cluster.launched.len(), 2);
+        assert_eq!(cluster.workload("init").finished_count(), 1);
+    });
 }
