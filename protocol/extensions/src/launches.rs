@@ -26,6 +26,10 @@ const LABEL: &str = "mesos.launch";
 pub struct Note {
     /// The revision of the scheduler's state. It is the time of the launch, raised above all earlier revisions.
     pub revision: u64,
+    /// The leader that has made the launch, named by the time of its election. A lost state's leader may have used the
+    /// same revision. Agents of earlier releases drop this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leader: Option<u64>,
     /// Set for an attempt of a job's run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<Attempt>,

@@ -71,6 +71,7 @@ impl Memory {
         let note = serde_json::from_str::<Note>(text).ok();
         let Some(Note {
             revision,
+            leader,
             run,
             writer,
         }) = note.filter(|_| text.len() <= MAX_NOTE_BYTES)
@@ -82,6 +83,7 @@ impl Memory {
             let launch = Launch {
                 note: Note {
                     revision,
+                    leader,
                     run,
                     writer,
                 },
@@ -213,6 +215,7 @@ mod tests {
         };
         let note = Note {
             revision: number,
+            leader: None,
             run: Some(run),
             writer: None,
         };

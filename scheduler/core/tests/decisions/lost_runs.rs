@@ -368,6 +368,29 @@ fn an_older_state_does_not_repeat_the_run_of_a_leader_whose_clock_was_ahead() {
     assert_eq!(starts(cluster, "job"), [1]);
 }
 
+// Seed 60007624 of `batches`.
+#[test]
+fn a_leader_whose_clock_is_behind_does_not_take_a_lost_launch_for_its_own() {
+    let cluster = &mut with_job("work", Job::default());
+    trigger(cluster, "job");
+    cluster.now = cluster.now - Duration::from_secs(3600);
+    cluster.pass(10);
+    let export = cluster.records.clone();
+    trigger(cluster, "job");
+
+    // Both states count their revisions up from the export's.
+    cluster.loses_recalls = true;
+    restore(cluster, export);
+    cluster.start(put("web", service("web", 2, |_| {})));
+    while cluster.count("web") == 0 {
+        cluster.step();
+    }
+    cluster.loses_recalls = false;
+    cluster.pass(30);
+    trigger(cluster, "job");
+    assert_eq!(starts(cluster, "job"), [1, 2, 3]);
+}
+
 // Seed 60000034.
 #[test]
 fn a_run_is_over_after_a_later_one_even_if_the_backups_clock_was_ahead() {

@@ -141,7 +141,6 @@ impl<'a> Launcher<'a> {
         let launches = self.next_launch_number(name, before, &room.agent, turn.now);
         let task = &revision.spec.task;
         let note = Note {
-            revision: self.store.record_launch(id_time, turn.now).0,
             run: run.as_ref().map(|run| self.describe_attempt(name, run)),
             writer: task.has_persistent_volumes().then(|| Writer {
                 workload: name.to_string(),
@@ -149,6 +148,7 @@ impl<'a> Launcher<'a> {
                 program: task.program_hash(),
                 launches,
             }),
+            ..self.store.record_launch(id_time, turn.now)
         };
         let container = |it: &PodContainer| ContainerTask {
             name: it.name.clone(),

@@ -31,7 +31,7 @@ pub(crate) fn answered(
     }
     answer
         .launches
-        .retain(|launch| !store.is_own_revision(Timestamp(launch.note.revision)));
+        .retain(|launch| !store.is_own_launch(&launch.note));
     let (elected, inherited) = store.takeover();
     if let Some(latest) = answer
         .launches

@@ -1,5 +1,6 @@
 //! The revisions of launches, and the IDs of their tasks. No ID may be that of a task which a lost state has launched.
 
+use extensions::launches::Note;
 use model::TaskId;
 
 use crate::scheduler::parts::Store;
@@ -8,6 +9,10 @@ use crate::{Name, Timestamp, Version};
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct LaunchTimes {
+    /// This leader's name in its notes. Unlike `elected`, it never changes.
+    leader: u64,
+    /// The revision of the state when this leader has read it.
+    read: Timestamp,
     /// The time of this leader's election.
     pub(super) elected: Timestamp,
     /// The revision of the state that it has inherited.
@@ -23,6 +28,8 @@ pub(super) struct LaunchTimes {
 impl LaunchTimes {
     pub(super) fn new(state: &State, now: Timestamp) -> Self {
         Self {
+            leader: now.0,
+            read: state.revision,
             elected: now,
             inherited: state.revision,
             inherited_version: state.version,
@@ -38,11 +45,11 @@ impl LaunchTimes {
 }
 
 impl Store {
-    /// Records a launch, with the latest time that its task's ID may have. Returns its revision.
+    /// Records a launch, with the latest time that its task's ID may have. Returns the beginning of its note.
     ///
     /// Revisions keep up with the clock. So those of a restored state leave a gap for the lost state's, which a counter
     /// would use again.
-    pub(crate) fn record_launch(&mut self, id_time: Timestamp, now: Timestamp) -> Timestamp {
+    pub(crate) fn record_launch(&mut self, id_time: Timestamp, now: Timestamp) -> Note {
         let revision = now.max(Timestamp(self.revision.0 + 1));
         (self.state.launched, self.state.revision) = (self.launched.max(id_time), revision);
         let times = &mut self.launch_times;
@@ -56,7 +63,12 @@ impl Store {
         }
         let first = times.own.map_or(revision, |(first, _)| first);
         times.own = Some((first, revision));
-        revision
+        Note {
+            revision: revision.0,
+            leader: Some(times.leader),
+            run: None,
+            writer: None,
+        }
     }
 
     /// Continues the open takeover as this leader's own, if a launch shows that the state was old at that takeover.
@@ -92,9 +104,14 @@ impl Store {
         self.launch_times.inherited_version
     }
 
-    /// Returns whether this leader has made the launch with this revision.
-    pub(crate) fn is_own_revision(&self, revision: Timestamp) -> bool {
-        (self.launch_times.own).is_some_and(|(first, latest)| (first..=latest).contains(&revision))
+    /// Returns whether this leader has made a launch, or an earlier one whose takeover it continues.
+    pub(crate) fn is_own_launch(&self, note: &Note) -> bool {
+        let times = &self.launch_times;
+        let revision = Timestamp(note.revision);
+        match note.leader {
+            Some(leader) if revision > times.read => leader == times.leader,
+            _ => (times.own).is_some_and(|(first, latest)| (first..=latest).contains(&revision)),
+        }
     }
 
     /// Makes sure that later revisions are higher than one that an agent has seen.
