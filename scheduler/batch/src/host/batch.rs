@@ -166,10 +166,18 @@ impl Batch {
     }
 
     /// Advances the number of launches to the batch's age in microseconds, so that a restored state reuses no task's ID.
+    ///
+    /// If the clock has been set back, the age leaves no gap. The time within the hour then does, since it differs for
+    /// each leader.
     pub(super) fn skip_lost_launches(&mut self, now: Duration) {
-        let age = Timestamp::from(now).since(self.header.created);
-        self.tasks
-            .skip_to(u64::try_from(age.as_micros()).unwrap_or_default());
+        let micros = |time: Duration| u64::try_from(time.as_micros()).unwrap_or_default();
+        let age = micros(Timestamp::from(now).since(self.header.created));
+        let launched = self.tasks.launched();
+        self.tasks.skip_to(if age > launched {
+            age
+        } else {
+            launched.saturating_add(micros(now) % micros(Duration::from_hours(1)))
+        });
     }
 
     /// Returns the ID by which the master knows a task.

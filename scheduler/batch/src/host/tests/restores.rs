@@ -70,3 +70,25 @@ fn a_retry_after_a_restore_waits_until_the_agents_have_told_what_has_run() {
         "nothing may start before the agent has answered"
     );
 }
+
+// Seed 56000172 of `batches`.
+#[test]
+fn no_task_gets_a_lost_id_while_the_clock_is_behind_the_batchs_creation() {
+    let mut site = Site::start(Records::new());
+    site.wait(Duration::from_hours(1));
+    let submit = Request::Submit(Box::new(submission(0, 1, 1)));
+    site.ask(submit).unwrap();
+    let backup = site.records;
+
+    let first_id = |seconds| {
+        let mut site = Site::start(backup.clone());
+        site.now = Duration::from_secs(seconds);
+        site.host = with_env(site.now, |env| {
+            Host::new(Config::default(), &site.records, false, env)
+        });
+        site.subscribe();
+        site.wait(Duration::from_mins(1));
+        site.offer(1).remove(0).task_id
+    };
+    assert_ne!(first_id(10), first_id(100));
+}
