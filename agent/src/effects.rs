@@ -30,7 +30,7 @@ impl Agent {
         self.launch_trace.effect(&effect, &context.trace());
         match effect {
             Effect::Link(pid) => context.link_node(&pid),
-            Effect::Relink(pid) => context.relink_node(&pid),
+            Effect::Relink(pid) => context.relink_node_afresh(&pid),
             Effect::Master { to, message } => self.send_to_master(to, *message, context),
             Effect::Driver { to, message } => context.send_any(&to, *message),
             Effect::Recalled(scheduler, answer) => context.send(&scheduler, answer),

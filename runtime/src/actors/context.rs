@@ -247,6 +247,13 @@ impl<'a, A: Actor> Context<'a, A> {
         self.link_node(peer);
     }
 
+    /// Like [`relink_node`](Self::relink_node), and drops all messages that wait for that node. Use it before a message
+    /// that replaces them, such as the next attempt to register.
+    pub fn relink_node_afresh(&mut self, peer: &Pid) {
+        self.core.node.peers().mark_stale(peer.address);
+        self.relink_node(peer);
+    }
+
     /// Calls `then` after `delay`, unless the timer is cancelled or the actor ends before.
     ///
     /// ```

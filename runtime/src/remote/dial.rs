@@ -92,6 +92,13 @@ impl Peers {
         }
     }
 
+    /// Lets the next [`reconnect`](Self::reconnect) drop the messages that wait for a node now.
+    pub(crate) fn mark_stale(&self, address: SocketAddr) {
+        if let Some(route) = self.existing_route(address) {
+            lock(&route.state).queue.mark_moved();
+        }
+    }
+
     /// Gives the messages and links of a route to a new connection. Returns that.
     pub(super) fn redial(
         self: &Arc<Self>,

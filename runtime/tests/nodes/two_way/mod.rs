@@ -384,3 +384,19 @@ async fn repeated_attempts_do_not_pile_up_for_a_node_that_is_not_reached() {
     assert_eq!(waiting.await.unwrap() / MEGABYTE, 2);
     assert_eq!(here.node.drops().list(None)[0].count, 8);
 }
+
+#[tokio::test]
+async fn only_the_latest_attempt_waits_after_a_fresh_link() {
+    let here = Office::start(|_| ()).await;
+    let dead = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let master = Pid::new("master", dead.local_addr().unwrap());
+    let waiting = here.clerk.ask(move |_, context| {
+        for _ in 0..10 {
+            context.relink_node_afresh(&master);
+            context.send(&master, Text("x".repeat(MEGABYTE)));
+        }
+        context.node().bytes_waiting_for(master.address)
+    });
+    assert_eq!(waiting.await.unwrap() / MEGABYTE, 1);
+    assert_eq!(here.node.drops().list(None)[0].count, 9);
+}
