@@ -175,7 +175,7 @@ impl Scheduler {
         self.plan_queue.watch(workload, facts.wait.as_ref(), &plan);
 
         plans::carry_out(store, workload, &plan, turn);
-        plans::show(store, &fit, &plan, turn.now);
+        let list_needed_from = plans::show(store, &fit, &plan, turn.now);
         let claimer = Claimer {
             now: turn.now,
             fit: &fit,
@@ -186,6 +186,9 @@ impl Scheduler {
         };
         let claim_due = claimer.update(&mut self.claims, &plan);
         claims::clear_ended(store, &self.claims, name);
+        if let Some(time) = list_needed_from {
+            self.agents.require_list_from(time);
+        }
         if let Progress::Failed(reason) = &plan.progress {
             self.deployer().fail_version(workload, reason.clone(), turn);
         }

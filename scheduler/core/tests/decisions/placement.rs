@@ -27,6 +27,25 @@ pub(crate) fn variable<'a>(
 }
 
 #[test]
+fn a_list_from_before_an_agent_has_joined_makes_no_service_a_misfit() {
+    let mut cluster = Cluster::new(1);
+    cluster.deploy(put("first", service("first", 1, |_| {})));
+    cluster.add_agent();
+    let mut web = service("web", 2, |_| {});
+    web.task.constraints.push(Constraint {
+        field: "hostname".to_owned(),
+        operator: Operator::Unique,
+    });
+    let id = cluster.start(put("web", web));
+    let check = |cluster: &Cluster| {
+        let waiting = cluster.workload("web").waiting.clone();
+        assert_eq!(waiting.and_then(|waiting| waiting.never_fits), None);
+    };
+    check(&cluster);
+    assert_eq!(cluster.finish(&id, check), Outcome::Succeeded);
+}
+
+#[test]
 fn instances_spread_while_another_service_can_never_fit() {
     let mut cluster = Cluster::new(3);
     let mut huge = service("huge", 1, |_| {});

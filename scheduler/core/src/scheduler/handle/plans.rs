@@ -64,11 +64,19 @@ pub(crate) fn record_uptime(
 }
 
 /// Updates what users see of a plan: how many launches wait, and why.
-pub(crate) fn show(store: &mut Store, fit: &Fit<'_>, plan: &Plan, now: Timestamp) {
+///
+/// `mesos deploy` fails at "can't fit", so that verdict needs a list of agents from after the rollout's start. Returns
+/// that start if the verdict waits for such a list.
+pub(crate) fn show(
+    store: &mut Store,
+    fit: &Fit<'_>,
+    plan: &Plan,
+    now: Timestamp,
+) -> Option<Timestamp> {
     let is_waiting = !plan.launch.is_empty() || plan.misfit.is_some();
     let revision = plan.revision.as_ref().filter(|_| is_waiting);
     let before = fit.workload.waiting.as_ref();
-    let waiting = revision.map(|revision| Waiting {
+    let mut waiting = revision.map(|revision| Waiting {
         count: u32::try_from(plan.launch.len().max(1)).unwrap_or(u32::MAX),
         since: before.map_or(now, |it| it.since),
         never_fits: (plan.misfit.clone())
@@ -81,7 +89,10 @@ pub(crate) fn show(store: &mut Store, fit: &Fit<'_>, plan: &Plan, now: Timestamp
         role: fit.role.to_string(),
         ..before.cloned().unwrap_or_default()
     });
+    let awaited = fit.start_after_list();
+    let withheld = awaited.and_then(|_| waiting.as_mut()?.never_fits.take());
     store.set_status(fit.workload, plan, waiting);
+    withheld.and(awaited)
 }
 
 /// Frees the service ports of a removed workload, and forgets the workload once nothing is left of it.

@@ -218,6 +218,13 @@ impl Agents {
         self.next_list = now;
     }
 
+    /// Lets the next request go out at `time`, unless one has gone out since.
+    pub(crate) fn require_list_from(&mut self, time: Timestamp) {
+        if self.requested < time {
+            self.next_list = self.next_list.min(time);
+        }
+    }
+
     /// Records that a request has got no answer. That says nothing about the list, since the master may be out of reach.
     pub(crate) fn record_unanswered(&mut self, now: Timestamp) {
         self.is_listing = false;

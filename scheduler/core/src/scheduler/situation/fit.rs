@@ -9,7 +9,6 @@ use std::time::Duration;
 use imbl::OrdMap;
 use model::{Role, Scalar, abilities};
 
-use crate::InstanceId;
 use crate::placement::{Constraints, amounts, shortage};
 use crate::plan::Successor;
 use crate::scheduler::parts::{Agents, ListState, Presence};
@@ -17,6 +16,7 @@ use crate::spec::{Operator, Resources, Task};
 use crate::state::{
     Instance, Phase, Revision, Shortage, Stage, State, Volume, VolumeName, Workload,
 };
+use crate::{InstanceId, Timestamp};
 
 /// Time before a rollout from which a list of agents is recent enough to stop instances by it.
 pub(crate) const LIST_AGE: Duration = Duration::from_secs(10);
@@ -107,6 +107,15 @@ impl<'a> Fit<'a> {
     /// Returns whether the list of agents was more than `age` old when the rollout started.
     fn is_list_old(&self, age: Duration) -> bool {
         matches!(self.workload.stage, Stage::Started(since) if self.agents.listed() + age < since)
+    }
+
+    /// Returns the start of the rollout, if the list of agents is older.
+    pub(crate) fn start_after_list(&self) -> Option<Timestamp> {
+        let Stage::Started(since) = self.workload.stage else {
+            return None;
+        };
+        (self.agents.list_state() == ListState::Available && self.agents.listed() < since)
+            .then_some(since)
     }
 
     /// Returns why the present agents could not run `wanted` such tasks even if they were idle.
