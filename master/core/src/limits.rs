@@ -94,8 +94,8 @@ pub const MAX_CONSTRAINT_BYTES: usize = 1 << 20;
 /// Maximum memory, in bytes, of a framework's completed tasks. The oldest are dropped first.
 pub const MAX_COMPLETED_BYTES: usize = 32 << 20;
 
-/// Maximum number of a framework's invalid tasks that reconciliation knows. The oldest are forgotten first.
-pub const MAX_INVALID_TASKS: usize = 1000;
+/// Maximum number of a framework's tasks without a record whose final states reconciliation knows. The oldest are forgotten first.
+pub const MAX_UNLISTED_ENDS: usize = 1000;
 
 /// Number of removed frameworks above `--registry_max_agent_count` at which the registry is cleaned early.
 pub const MAX_EXCESS_FRAMEWORKS: usize = 10_000;

@@ -17,7 +17,7 @@ use crate::config::Config;
 use crate::connection::Connection;
 use crate::counts::TaskCounts;
 use crate::executor::Executor;
-use crate::limits::{MAX_COMPLETED_BYTES, MAX_INVALID_TASKS};
+use crate::limits::{MAX_COMPLETED_BYTES, MAX_UNLISTED_ENDS};
 use crate::task::{LatestParts, Task};
 
 /// A framework, with its description, connection, tasks and executors.
@@ -43,8 +43,9 @@ pub struct Framework {
     /// Number of completed tasks by ID.
     pub(super) completed_ids: OrdMap<TaskId, u32>,
     pub(super) completed_limit: usize,
-    /// The latest tasks that were refused with `TASK_ERROR`.
-    pub(super) invalid_tasks: Bounded<TaskId, ()>,
+    /// The final states of the latest tasks that have ended without a record: invalid ones, and those that an agent has
+    /// ended before their start while it was unreachable.
+    pub(super) unlisted_ends: Bounded<TaskId, v1::TaskState>,
     pub(super) executors: OrdMap<(AgentId, ExecutorId), Arc<Executor>>,
     pub(super) presence: OrdMap<AgentId, u32>,
     pub(super) offer_count: usize,
@@ -118,7 +119,7 @@ impl Framework {
             tasks: OrdMap::new(),
             unreachable_tasks: Bounded::new(config.max_unreachable_tasks_per_framework),
             completed_tasks: Vector::new(),
-            invalid_tasks: Bounded::new(MAX_INVALID_TASKS),
+            unlisted_ends: Bounded::new(MAX_UNLISTED_ENDS),
             completed_ids: OrdMap::new(),
             completed_limit: config.max_completed_tasks_per_framework,
             executors: OrdMap::new(),
@@ -445,19 +446,19 @@ impl Framework {
         }
     }
 
-    pub(crate) fn add_invalid(&mut self, id: TaskId) {
+    pub(crate) fn add_unlisted_end(&mut self, id: TaskId, state: v1::TaskState) {
         if id.as_str().len() <= model::ids::MAX_ID_LENGTH {
-            self.invalid_tasks.insert(id, ());
+            self.unlisted_ends.insert(id, state);
         }
     }
 
-    pub(crate) fn remove_invalid(&mut self, id: &TaskId) {
-        self.invalid_tasks.remove(id);
+    pub(crate) fn remove_unlisted_end(&mut self, id: &TaskId) {
+        self.unlisted_ends.remove(id);
     }
 
-    /// Returns whether a task with this ID was lately refused with `TASK_ERROR`.
-    pub(crate) fn was_invalid(&self, id: &TaskId) -> bool {
-        self.invalid_tasks.contains(id)
+    /// Returns the state in which a task with this ID has lately ended without a record.
+    pub(crate) fn unlisted_end(&self, id: &TaskId) -> Option<v1::TaskState> {
+        self.unlisted_ends.get(id).copied()
     }
 
     /// Returns whether the framework has acknowledged the end of `task`, although its agent reports

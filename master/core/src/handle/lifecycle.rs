@@ -65,7 +65,7 @@ impl Master {
         let Some(framework) = self.frameworks.get_mut(task.framework()) else {
             return;
         };
-        framework.remove_invalid(task.id());
+        framework.remove_unlisted_end(task.id());
         framework.share(&mut task);
         let task = Arc::new(task);
         if live {
@@ -396,7 +396,7 @@ impl Master {
         if verdict.state == v1::TaskState::TaskError
             && let Some(framework) = self.frameworks.get_mut(framework)
         {
-            framework.add_invalid(task);
+            framework.add_unlisted_end(task, verdict.state);
         }
         self.tell_status(turn, framework, status);
     }

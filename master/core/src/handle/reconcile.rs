@@ -141,11 +141,8 @@ impl Master {
             return Some(verdict.of(&task_id, Some(&agent), now));
         }
         let state = if agents.get(&agent).is_some() {
-            // The request may have crossed with the refusal.
-            match framework.was_invalid(&task_id) {
-                true => TaskState::TaskError,
-                false => TaskState::TaskGone,
-            }
+            // The request may have crossed with the last update.
+            (framework.unlisted_end(&task_id)).unwrap_or(TaskState::TaskGone)
         } else if since.is_some() {
             TaskState::TaskUnreachable
         } else if agents.gone().contains_key(&agent) {
@@ -186,6 +183,7 @@ impl Master {
         let message = match state {
             TaskState::TaskGone => "Reconciliation: Task is unknown to the agent",
             TaskState::TaskError => "Reconciliation: Task was invalid",
+            TaskState::TaskKilled | TaskState::TaskFailed => "Reconciliation: Latest task state",
             TaskState::TaskUnreachable => "Reconciliation: Task is unreachable",
             TaskState::TaskGoneByOperator => "Reconciliation: Task is gone",
             _ => "Reconciliation: Task is unknown",

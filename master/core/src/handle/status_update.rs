@@ -93,6 +93,14 @@ impl Master {
             let has_room = growth == 0 || self.admit_bytes(agent_id, growth);
             self.record_task_status(turn, (&framework_id, &task_id), &status, latest, has_room);
         }
+        if !is_known
+            && let TaskState::TaskKilled | TaskState::TaskFailed | TaskState::TaskError = told
+            && let Some(framework) = self.frameworks.get_mut(&framework_id)
+            && framework.task(&task_id).is_none()
+        {
+            // An agent's report leaves out a task that has ended before it reached its executor.
+            framework.add_unlisted_end(task_id.clone(), told);
+        }
         if is_awaited {
             self.update_executor_from_status(turn, agent_id, (&framework_id, &task_id), &status);
         }

@@ -156,6 +156,21 @@ fn an_invalid_task_keeps_its_final_state() {
     );
 }
 
+// Seed 60004109.
+#[test]
+fn a_task_that_its_agent_has_not_reported_keeps_its_final_state() {
+    let mut world = World::new();
+    let agent = world.agent(1, RESOURCES);
+    let (framework, _) = world.framework();
+    let killed = TaskState::TaskKilled;
+    let effects = world.update(1, &agent, &framework, &"t".into(), killed, 1);
+    assert_eq!(statuses(&effects)[0].state(), killed);
+    assert_eq!(
+        ask(&mut world, &framework, &[("t", Some(&agent))]),
+        [("t".to_owned(), killed)]
+    );
+}
+
 #[test]
 fn an_unknown_task_without_agent_is_lost_after_recovery() {
     let mut world = World::new();
