@@ -402,3 +402,21 @@ fn a_singleton_is_not_advised_to_scale_up_for_the_successor_of_its_instance() {
     cluster.pass(30);
     assert_eq!((unknown(&cluster), cluster.count("one")), ((0, 0), 1));
 }
+
+// Seed 60008444.
+#[test]
+fn a_task_that_has_ended_in_the_lost_state_is_replaced_as_soon_as_its_agent_returns() {
+    let cluster = &mut Cluster::new(1);
+    cluster.deploy(put("db", database("db", 1)));
+    let export = cluster.records.clone();
+    cluster.deploy(Change::Scale(name("db"), 0));
+    cluster.cut_off("a0");
+    restore_records(cluster, export);
+    cluster.restart_after(Duration::from_secs(1));
+    cluster.pass(15);
+    assert_eq!(cluster.count("db"), 0);
+
+    cluster.unreachable.clear();
+    cluster.pass(20);
+    assert_eq!(cluster.count("db"), 1);
+}

@@ -21,7 +21,7 @@ use crate::scheduler::update::Update;
 use crate::scheduler::{Effect, MissingAgents, TaskRef, Turn};
 use crate::spec::Service;
 use crate::state::{
-    Doubt, Instance, Obstacle, Restored, UnknownVolume, VolumeName, Workload, instance_of,
+    Doubt, Instance, Obstacle, Phase, Restored, UnknownVolume, VolumeName, Workload, instance_of,
 };
 
 /// Time for which unknown tasks and volumes are looked for, since their agents may be away at first.
@@ -206,6 +206,14 @@ pub(crate) fn review_absent_agents(
     let Some(restored) = &store.restored else {
         return;
     };
+    // The master doesn't report a task whose end the lost state has acknowledged, even when its agent returns.
+    let tasks = store
+        .workloads
+        .values()
+        .flat_map(|workload| workload.tasks());
+    let returned = tasks
+        .filter(|task| task.phase == Phase::Unreachable && agents.active(&task.agent.id).is_some());
+    turn.reconcile(returned.flat_map(TaskRef::of).collect());
     let has_absent = restored
         .absent
         .as_ref()
