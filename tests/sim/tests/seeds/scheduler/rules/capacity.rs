@@ -3,14 +3,21 @@
 
 use std::collections::BTreeSet;
 
+use model::ids::TaskId;
+
 use super::Rule;
 use crate::cases::Limit;
 use crate::events::Event;
-use crate::scheduler::facts::Fact;
+use crate::scheduler::facts::{Change, Fact};
 use crate::scheduler::truth::{Task, Truth};
 use crate::scheduler::workloads::{Layout, Service};
 
-pub struct Capacity;
+#[derive(Default)]
+pub struct Capacity {
+    /// The tasks whose stops a removal has overtaken. They were judged at the removal, since their kills may come under
+    /// a new definition.
+    overtaken: BTreeSet<TaskId>,
+}
 
 /// Returns whether the scheduler may count a task as available: it serves, or was lost too recently
 /// for the scheduler to know.
@@ -19,14 +26,21 @@ fn counts(task: &Task, truth: &Truth) -> bool {
     task.serves() || (task.serves_from.is_some() && is_just_lost)
 }
 
-fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
+/// Judges a stop as if it took effect now, together with those of `stopped`. `count` is the number of wanted instances.
+fn check_stop(
+    victim: &Task,
+    count: usize,
+    stopped: &BTreeSet<TaskId>,
+    truth: &Truth,
+) -> Option<String> {
     // The user has asked for this stop.
     if truth.is_stopped_for_move(victim) {
         return None;
     }
     let workload = victim.workload();
-    let (service, count) = (truth.service(workload)?, truth.count(workload)?);
-    let others = Vec::from_iter(truth.tasks_of(workload).filter(|it| counts(it, truth)));
+    let service = truth.service(workload)?;
+    let is_left = |task: &&Task| counts(task, truth) && !stopped.contains(&task.launch.task);
+    let others: Vec<_> = truth.tasks_of(workload).filter(is_left).collect();
     let share = |count: usize| (count as f64 * service.min_healthy).ceil() as usize;
     let minimum_of = |count: usize| match service.layout {
         Layout::Anywhere | Layout::Zones | Layout::Unique => share(count),
@@ -56,6 +70,18 @@ fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
     })
 }
 
+impl Capacity {
+    /// Judges the stops of a workload that the scheduler has decided on, and whose kills have not been sent.
+    fn check_unsent(&mut self, workload: usize, truth: &Truth) -> Option<String> {
+        let mut unsent = (truth.tasks_of(workload))
+            .filter(|task| task.killed.is_none() && truth.stop_reason(task).is_some());
+        unsent.find_map(|task| {
+            self.overtaken.insert(task.launch.task.clone());
+            check_stop(task, truth.count_at_stop(task)?, &self.overtaken, truth)
+        })
+    }
+}
+
 impl Rule for Capacity {
     fn name(&self) -> &'static str {
         "capacity"
@@ -63,7 +89,14 @@ impl Rule for Capacity {
 
     fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
         match event {
-            Event::Fact(Fact::KillSent(task)) => check_stop(&truth.tasks[task], truth),
+            Event::Fact(Fact::KillSent(task)) if !self.overtaken.contains(task) => {
+                let task = &truth.tasks[task];
+                check_stop(task, truth.count(task.workload())?, &self.overtaken, truth)
+            }
+            Event::Fact(Fact::Asked(changes)) => changes
+                .iter()
+                .filter(|(_, change)| matches!(change, Change::Remove | Change::Retire))
+                .find_map(|(workload, _)| self.check_unsent(*workload, truth)),
             // The drain that follows stops all that is left.
             Event::Fact(Fact::Evacuated(agent)) => {
                 let mut left = truth

@@ -128,7 +128,7 @@ impl Rules {
             report: None,
             all: vec![
                 Box::new(restores::Restores::default()),
-                Box::new(capacity::Capacity),
+                Box::<capacity::Capacity>::default(),
                 Box::new(doubt::Doubt::default()),
                 Box::new(data::Data),
                 Box::new(newest::Newest),
