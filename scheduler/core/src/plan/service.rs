@@ -102,7 +102,7 @@ struct Planner<'a, 'r> {
     /// The instances whose tasks are meant to end.
     ending: Vec<&'a Instance>,
     routes: &'a mut Routes<'r>,
-    /// The proxy or router for whose sake an instance stays.
+    /// The reason why an instance stays that should go, such as a proxy that still needs it.
     held_by: Option<Obstacle>,
     plan: Plan,
 }
@@ -341,6 +341,11 @@ impl<'a> Planner<'a, '_> {
     fn has_successor(&mut self, instance: &Instance) -> bool {
         if self.wanted == 0 || instance.phase == Phase::Unreachable {
             return true;
+        }
+        let restored = self.situation.unknown.restored;
+        if let Some(writer) = restored.and_then(|restored| restored.newer_writer(self.workload)) {
+            self.held_by = Some(Obstacle::NewerData(writer));
+            return false;
         }
         match self.situation.successors.get(&instance.id) {
             None | Some(Successor::Fits) => return true,

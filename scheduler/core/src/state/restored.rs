@@ -38,6 +38,9 @@ pub struct Restored {
     /// The services on whose volumes a lost version has run another program, each with that version.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub newer_data: BTreeMap<Name, Version>,
+    /// The hash of the program that each of those versions has run.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub newer_programs: BTreeMap<Name, u64>,
     /// Whether the records are from release 1.14 or earlier.
     #[serde(skip)]
     pub lacks_revision: bool,
@@ -110,13 +113,13 @@ impl Restored {
         self.usable_copies().find(is_own).map(|(id, _)| id)
     }
 
-    /// Returns the lost version that has written to a service's volumes, while the service has only the restored ones.
+    /// Returns the lost version that has written to a service's volumes, while the service has a restored version with
+    /// another program.
     pub(crate) fn newer_writer(&self, service: &Workload) -> Option<Version> {
-        let is_restored = service.serving().config <= self.doubt.as_ref()?.version;
-        self.newer_data
-            .get(&service.name)
-            .copied()
-            .filter(|_| is_restored)
+        let (writer, serving) = (self.newer_data.get(&service.name)?, service.serving());
+        let is_restored = serving.config <= self.doubt.as_ref()?.version;
+        let program = self.newer_programs.get(&service.name);
+        (is_restored && program != Some(&serving.spec.task.program_hash())).then_some(*writer)
     }
 
     /// Iterates over the unknown tasks whose IDs say that they belong to a service or job.

@@ -241,6 +241,34 @@ fn an_old_version_does_not_start_unasked_on_the_data_of_a_newer_one() {
 }
 
 #[test]
+fn an_adopted_instance_runs_on_while_its_successor_must_not_start_on_its_data() {
+    for choice in ["db", "db-2"] {
+        let cluster = &mut with_database(false);
+        cluster.deploy(put("shop/db", database("db-2", 1)));
+        let export = cluster.records.clone();
+        cluster.deploy(put("shop/db", database("db", 1)));
+        let running = cluster.running.clone();
+        restore_records(cluster, export);
+        cluster.restart_after(Duration::from_secs(1));
+        cluster.pass(100);
+        assert_eq!(cluster.running, running);
+        let service = cluster.workload("shop/db");
+        assert_eq!(service.tasks().count(), 1);
+        assert!(matches!(service.obstacle, Some(Obstacle::NewerData(_))));
+
+        cluster.deploy(match choice {
+            "db-2" => Change::Restart(name("shop/db")),
+            latest => put("shop/db", database(latest, 1)),
+        });
+        // The choice also holds for the next task.
+        let task = cluster.running.keys().next().unwrap().clone();
+        cluster.end(&task, TaskState::TaskFailed);
+        cluster.pass(30);
+        assert_eq!(cluster.count(choice), 1);
+    }
+}
+
+#[test]
 fn a_volume_whose_folder_is_gone_is_imported_or_abandoned() {
     for imports in [false, true] {
         let cluster = &mut with_database(true);

@@ -84,7 +84,11 @@ fn note_writer(store: &mut Store, writer: &Writer) -> Option<()> {
         && config > restored.config
         && writer.program != restored.spec.task.program_hash()
     {
-        store.restored_mut()?.newer_data.insert(name, config);
+        let restored = store.restored_mut()?;
+        if restored.newer_data.get(&name) <= Some(&config) {
+            restored.newer_programs.insert(name.clone(), writer.program);
+            restored.newer_data.insert(name, config);
+        }
     }
     Some(())
 }
