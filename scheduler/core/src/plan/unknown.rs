@@ -125,8 +125,8 @@ impl Unknown<'_> {
         if restored.absent.is_none() || (!paths.is_empty() && !self.has_agents) {
             return Some(Obstacle::Unconfirmed);
         }
-        // A job's placeholder has no data, and `pinning.rs` decides about its group's volumes.
-        let has_no_data = spec.job().is_some() && spec.task.needs_placeholder();
+        // A placeholder has no data, and `pinning.rs` decides about the group's volumes.
+        let has_no_data = spec.task.needs_placeholder();
         let absent = restored.absent_hosts().next().filter(|_| !has_no_data);
         absent.cloned().map(Obstacle::AgentAway)
     }

@@ -183,3 +183,20 @@ fn an_unknown_old_copy_does_not_hold_up_a_service_whose_tasks_were_adopted() {
     cluster.deploy(Change::Restart(name("shop/x")));
     assert_eq!((mounted(cluster), copies(cluster)), ([new].into(), 2));
 }
+
+/// A known failure: see tests/sim/known-failures.json.
+#[test]
+#[should_panic(expected = "the consumer has no room")]
+fn a_move_does_not_finish_after_its_destination_has_lost_a_consumers_reservation() {
+    let cluster = &mut Cluster::new(2);
+    cluster.deploy(on("a0", consumer("x", 1, &["a"])));
+    cluster.deploy(consumer("x", 1, &["a"]));
+    let mover = Mover::begin(cluster);
+    // The destination restarts before it has stored the reservation, and other work takes its CPUs.
+    let left = cluster.free["a1"].filter(|resource| resource.name() != "cpus");
+    cluster.free.insert("a1".to_owned(), left);
+    let _ = mover.step(cluster, MoveStep::Stop);
+    let _ = mover.step(cluster, MoveStep::Finish);
+    cluster.pass(120);
+    assert_eq!(cluster.count("x"), 1, "the consumer has no room");
+}

@@ -450,6 +450,21 @@ fn all_consumers_give_up_a_lost_agent_together_and_its_copy_stays() {
     }
 }
 
+/// A known failure: see tests/sim/known-failures.json.
+#[test]
+#[should_panic(expected = "consumers run on two copies")]
+fn a_job_waits_for_the_tasks_on_an_abandoned_copy_while_their_agent_may_return() {
+    let cluster = &mut Cluster::new(2);
+    let dump = put("shop/dump", with(job("slow", Job::default()), &["a"]));
+    deploy_all(cluster, vec![consumer("x", 1, &["a"]), dump]);
+    cluster.away.insert(copy(cluster, "a").agent.host.clone());
+    trigger(cluster, "shop/dump");
+    let abandon = Request::Abandon(name("shop/dump"));
+    cluster.request(abandon).unwrap();
+    cluster.pass(30);
+    assert_eq!(mounted(cluster).len(), 1, "consumers run on two copies");
+}
+
 #[test]
 fn an_abandoned_volume_that_returns_does_not_split_its_consumers() {
     with_and_without_failovers(2, |cluster| {
@@ -533,7 +548,7 @@ fn a_volume_on_which_no_task_has_started_binds_nobody_to_its_agent() {
 }
 
 #[test]
-fn a_job_on_a_known_volume_waits_for_no_absent_agent_after_a_restore() {
+fn the_consumers_of_a_known_volume_wait_for_no_absent_agent_after_a_restore() {
     let cluster = &mut Cluster::with_addresses(2);
     let dump = put("shop/dump", with(job("work", Job::default()), &["a"]));
     deploy_all(cluster, vec![consumer("x", 1, &["a"]), dump]);
@@ -545,6 +560,12 @@ fn a_job_on_a_known_volume_waits_for_no_absent_agent_after_a_restore() {
     trigger(cluster, "shop/dump");
     cluster.pass(30);
     assert_eq!(results(cluster, "shop/dump"), [RunResult::Succeeded]);
+
+    let data = mounted(cluster);
+    cluster.deploy(Change::Stop(name("shop/x")));
+    cluster.pass(10);
+    cluster.deploy(Change::Start(name("shop/x")));
+    assert_eq!((cluster.count("x"), mounted(cluster)), (1, data));
 }
 
 #[test]
