@@ -9,6 +9,7 @@ use scheduler_core::state::{Obstacle, Outcome, PortFault};
 
 use crate::cluster::{Cluster, command, job, name, put, service};
 use crate::gates::{force, task_of};
+use crate::restored::restore_records;
 use crate::rollouts::checked;
 
 pub(crate) const fn tcp(number: u16) -> PublishedPort {
@@ -536,4 +537,28 @@ fn a_removed_proxy_is_not_missed_on_an_agent_that_appears() {
     cluster.add_agent();
     cluster.pass(10);
     assert_eq!(cluster.tasks_on("a2").len(), 1);
+}
+
+#[test]
+fn no_proxy_starts_beside_one_that_a_restored_state_has_not_adopted() {
+    for [kept, crashed] in [["a0", "a1"], ["a1", "a0"]] {
+        let cluster = &mut Cluster::new(2);
+        force(cluster, vec![put("web", server("web", Some(8000), &[]))]);
+        serve(cluster, 10, None);
+        let export = cluster.records.clone();
+        cluster.end(proxy_on(cluster, kept).as_str(), TaskState::TaskFailed);
+        // Proxies are adopted last, and this service is unknown to the export.
+        cluster.deploy(put("later", service("later", 1, |_| {})));
+        cluster.pass(10);
+
+        cluster.end(proxy_on(cluster, crashed).as_str(), TaskState::TaskFailed);
+        restore_records(cluster, export);
+        cluster.restart_after(std::time::Duration::from_secs(1));
+        cluster.pass(60);
+        for agent in [kept, crashed] {
+            let mut proxies = cluster.tasks_on(agent);
+            proxies.retain(|task| task.starts_with("mesos-proxy"));
+            assert_eq!(proxies.len(), 1, "{agent}");
+        }
+    }
 }

@@ -316,6 +316,11 @@ impl<'a> RoleOffers<'a> {
             ListState::Pending => Some(Rank::default()),
             _ => best_rank(agents.all_usable().filter(may_offer_more), may_fit, placing),
         };
+        // After a restore, an agent may run a proxy that is not adopted yet. Only proxies start beside such tasks.
+        let restored = launcher.store.restored_for(&workload.name);
+        let unknown = (restored.filter(|_| workload.is_per_agent()).into_iter())
+            .flat_map(|restored| restored.tasks_of(&workload.name));
+        let served: BTreeSet<_> = unknown.map(|(_, agent)| agent.clone()).collect();
         let mut placed = 0;
         placing.spread(count, &mut self.candidates, best_elsewhere, |index| {
             let mut rooms = rooms.borrow_mut();
@@ -323,6 +328,9 @@ impl<'a> RoleOffers<'a> {
             let (room, launch) = next.ok_or(Shortage::Constraint)?;
             if agents.is_draining(&room.agent.id) {
                 return Err(Shortage::Maintenance);
+            }
+            if served.contains(&room.agent.id) {
+                return Err(Shortage::Constraint);
             }
             launcher.launch_new(&workload.name, revision, launch, room, turn)?;
             used.borrow_mut().insert(index);
