@@ -98,7 +98,7 @@ fn a_per_agent_version_that_matches_no_agent_stops_nothing() {
     let waiting = cluster.workload("logs").waiting.clone().unwrap();
     assert_eq!(
         waiting.never_fits.unwrap(),
-        "no agent satisfies the constraints"
+        "no agent satisfies the constraints. Their host names include: a0, a1"
     );
 }
 

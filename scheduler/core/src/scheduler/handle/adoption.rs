@@ -354,8 +354,8 @@ impl Adopter<'_> {
                 )
             } else {
                 format!(
-                    "task {task} has {part} than its definition. First deploy the one that it runs, or end it \
-                 with `mesos kill`"
+                    "task {task} has {part} than its definition. First deploy the one that it runs, with `--pull` \
+                     if its image is newer than the backup. Or end it with `mesos kill`"
                 )
             }
         };

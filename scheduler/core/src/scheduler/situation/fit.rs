@@ -152,7 +152,10 @@ impl<'a> Fit<'a> {
             }
             None => "the cluster has no agents".to_owned(),
             Some(Shortage::Constraint) => {
-                let cause = self.unknown_attribute(task).unwrap_or_default();
+                let cause = self
+                    .unknown_attribute(task)
+                    .or_else(|| self.host_names(task));
+                let cause = cause.unwrap_or_default();
                 format!("no agent satisfies the constraints{cause}")
             }
             Some(Shortage::Network) => {
@@ -201,6 +204,20 @@ impl<'a> Fit<'a> {
             ", since none has the attribute '{unknown}'. They have: {}",
             named.join(", ")
         ))
+    }
+
+    /// Lists the agents' host names, if a constraint names some. They may be IP addresses, and not the machines' names.
+    fn host_names(&self, task: &Task) -> Option<String> {
+        task.constraints.iter().find(|constraint| {
+            matches!(constraint.field.as_str(), "hostname" | "@hostname")
+                && matches!(
+                    constraint.operator,
+                    Operator::Is(_) | Operator::Like(_) | Operator::Cluster(Some(_))
+                )
+        })?;
+        let hosts = self.agents.all().map(|known| known.agent.host.as_str());
+        let hosts: Vec<_> = hosts.take(MAX_NAMED_ATTRIBUTES).collect();
+        Some(format!(". Their host names include: {}", hosts.join(", ")))
     }
 
     fn why_beyond_quota(&self, task: &Task, count: u32) -> Option<String> {
