@@ -93,6 +93,9 @@ pub struct Status {
     pub is_stopped: bool,
     /// Whether `mesos stop` has done that, so that it starts with its next deployment.
     pub remembers_count: bool,
+    /// Whether it is a job that `mesos stop` has disabled.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_stopped_job: bool,
     /// The number of a service's instances that have finished.
     pub finished: usize,
     /// A published port that can't be opened or may not work, with the cause.
@@ -296,6 +299,7 @@ impl Status {
                 .service()
                 .is_some_and(|it| it.count == Count::Fixed(0)),
             remembers_count: spec.service().is_some_and(|it| it.stopped.is_some()),
+            is_stopped_job: spec.job().is_some_and(|job| job.stopped),
             image_digest: spec
                 .task
                 .resolved_image()

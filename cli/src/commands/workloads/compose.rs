@@ -86,6 +86,8 @@ pub(super) struct Group<'a> {
     orphans: Vec<String>,
     /// The services that are scaled to 0.
     stopped: BTreeSet<String>,
+    /// The jobs that `mesos stop` has disabled. They come from other files, so this deployment doesn't start them.
+    stopped_jobs: Vec<String>,
 }
 
 impl<'a> Group<'a> {
@@ -118,6 +120,7 @@ impl<'a> Group<'a> {
             secrets,
             orphans: Vec::new(),
             stopped: BTreeSet::new(),
+            stopped_jobs: Vec::new(),
         })
     }
 
@@ -147,7 +150,13 @@ impl<'a> Group<'a> {
         let mut members = scheduler.get::<Vec<Status>>("workloads").await?;
         members.retain(|it| in_group(&it.name).is_some() && !it.is_volume);
         *services = members.iter().map(|it| it.name.clone()).collect();
-        self.orphans = services.difference(&own).cloned().collect();
+        let others = members.iter().filter(|member| !own.contains(&member.name));
+        // The jobs of a Compose file run only in deployments, and so don't stop with their group.
+        let (foreign, orphans): (Vec<_>, Vec<_>) =
+            others.partition(|member| member.is_job && member.stops_with_group);
+        self.orphans = orphans.iter().map(|member| member.name.clone()).collect();
+        let stopped_jobs = foreign.iter().filter(|job| job.is_stopped_job);
+        self.stopped_jobs = stopped_jobs.map(|job| job.name.clone()).collect();
         let stopped = members
             .iter()
             .filter(|it| it.is_stopped && !it.remembers_count);
@@ -188,6 +197,13 @@ impl<'a> Group<'a> {
                 quote(name)
             )
         }));
+        let stopped_jobs = self.stopped_jobs.iter().map(|name| {
+            format!(
+                "the job {name} is stopped, and stays so. `mesos start {}` starts it",
+                quote(name)
+            )
+        });
+        translation.warnings.extend(stopped_jobs);
         let uncounted = translation
             .definitions
             .iter()

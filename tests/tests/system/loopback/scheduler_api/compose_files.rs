@@ -156,7 +156,12 @@ fn a_project_is_tried_stored_printed_and_changed() {
         "services: {db: {image: db, environment: {PASSWORD: hunter4}}}",
     );
     mesos(0, "scale --no-wait shop/db 0");
+    let dump = "job: shop/dump\ncommand: x\nschedule: '0 3 1 1 *'";
+    site.mesos(0, "deploy --no-wait -", dump);
+    mesos(0, "stop --no-wait shop/dump");
     let tried = mesos(0, "deploy --dry-run compose.yaml");
+    assert_has(&tried, "`mesos start shop/dump` starts it");
+    assert!(!tried.contains("`mesos remove shop/dump`"), "{tried}");
     assert_has(&tried, "`mesos remove shop/Web` removes it");
     assert_has(&tried, "`mesos scale shop/db 1` starts it");
     assert_has(&tried, "  env.PASSWORD: changed");
