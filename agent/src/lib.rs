@@ -55,7 +55,7 @@ pub use flags::PROGRAM;
 pub use machine::Machine;
 pub use options::{OptionError, Options};
 pub use ports::{Ports, PortsError};
-pub use program::{advise, main, read_options, start_real};
+pub use program::{advise, clean_up, main, read_options, start_real};
 pub use results::{MemoryResultFiles, ResultFiles};
 pub use takeover::TakeoverError;
 pub use volume_copies::{ArchiveStream, FolderChange, FolderState, Packer, VolumeFiles};

@@ -107,7 +107,11 @@ pub fn advise(flags: &Flags, options: &Options) {
 }
 
 /// Kills the tasks of the former process, and forgets the agent's ID. Reservations and volumes stay.
-async fn clean_up(options: &Options) -> Result<(), Box<dyn Error>> {
+///
+/// # Errors
+///
+/// Fails if an agent runs in the work directory, or if a container can't be destroyed.
+pub async fn clean_up(options: &Options) -> Result<(), Box<dyn Error>> {
     // Fails if an agent runs.
     let _lock = RealDisk::open(&options.core.work_dir)?;
     let containerizer = containerizer(options)?;

@@ -1,6 +1,7 @@
 //! `mesos-local`: runs a whole cluster on this machine, for testing and experiments.
 
 mod flags;
+mod leftovers;
 mod masters;
 mod process;
 mod scheduler;
@@ -90,11 +91,13 @@ async fn run(flags: Flags, rest: Vec<String>) -> Result<ExitReason, Problem> {
         "Starting a cluster in {}",
         local.work_dir.display()
     ));
-    let mut masters = Masters::start(&local, &rest, &log_dir).await?;
+    let explain = |error| leftovers::explain(error, &local.work_dir);
+    let mut masters = (Masters::start(&local, &rest, &log_dir).await).map_err(explain)?;
     let master = masters.locator();
     let mut agents = Vec::new();
     for number in 1..=local.agents {
-        let (agent, resources) = start_agent(&local, number, &master, &rest).await?;
+        let (agent, resources) =
+            (start_agent(&local, number, &master, &rest).await).map_err(explain)?;
         say(&format!(
             "  agent {number}   {}  {resources}",
             tls::url(agent.node.address())
@@ -213,6 +216,9 @@ async fn start_agent(
     }
     let flags = load(&agent::PROGRAM, rest, set)?;
     let options = agent::read_options(&flags, |_| None)?;
+    if options.cleans_up {
+        agent::clean_up(&options).await?;
+    }
     let resources = options.resources();
     Ok((agent::start_real(options, &flags).await?, resources))
 }
