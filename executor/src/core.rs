@@ -595,7 +595,14 @@ impl Core {
             }
             Timer::CompletionTime if self.stage == Stage::Running => {
                 info!("the task has reached its maximum completion time");
-                self.terminate(turn, Duration::ZERO, Cause::OutOfTime);
+                // As in Apache Mesos, a framework's task gets no grace period. A batch's command gets its `--grace`.
+                let labels = self.task.as_ref().and_then(|task| task.labels.as_ref());
+                let grace = if has_result(labels) {
+                    self.kill_grace(None)
+                } else {
+                    Duration::ZERO
+                };
+                self.terminate(turn, grace, Cause::OutOfTime);
             }
             Timer::Running if self.stage == Stage::Running => {
                 self.update(turn, TaskState::TaskRunning, None, None);

@@ -266,6 +266,26 @@ fn a_task_that_takes_too_long_fails() {
 }
 
 #[test]
+fn a_batchs_command_gets_its_grace_period_at_its_timeout_and_fails_even_if_it_exits_well() {
+    let (time, grace) = (Duration::from_secs(60), Duration::from_secs(30));
+    let mut task = TaskInfo {
+        max_completion_time: nanoseconds(time),
+        kill_policy: Some(KillPolicy {
+            grace_period: nanoseconds(grace),
+        }),
+        ..task()
+    };
+    extensions::results::mark_command(&mut task.labels);
+    let mut core = running(task, false);
+    let effects = handle(&mut core, Input::Timer(Timer::CompletionTime), NOW + time);
+    assert!(effects.contains(&set(Timer::Grace, grace)));
+    assert_eq!(
+        states(&exited(&mut core, Exit::Status(0))),
+        [TaskState::TaskFailed]
+    );
+}
+
+#[test]
 fn a_kill_stops_the_completion_timer() {
     let time = Duration::from_secs(60);
     let mut core = running(
