@@ -155,7 +155,7 @@ async fn follow_batch(
     conclude(&reader.batch, reader.batch.status.counts.lost, unreadable)
 }
 
-/// Prints the output of the running commands and of the latest results.
+/// Prints the output of the running commands, of the latest results, and of those that were cancelled while they ran.
 async fn print_batch(
     logs: &Logs,
     cluster: &Cluster,
@@ -167,6 +167,14 @@ async fn print_batch(
         tasks.drain(..tasks.len().saturating_sub(MAX_MERGED));
     }
     let (batch, mut running) = (reader.batch, cluster.tasks().await?.tasks);
+    if batch.status.counts.cancelled > 0 {
+        let add_cancelled = |command: CommandStatus| {
+            tasks.extend(command.task().filter(|_| command.state == State::Cancelled));
+            tasks.drain(..tasks.len().saturating_sub(MAX_MERGED));
+            Ok(())
+        };
+        batch.each_command(add_cancelled).await?;
+    }
     running.retain(|it| {
         batch.owns(it)
             && it.state() == TaskState::TaskRunning

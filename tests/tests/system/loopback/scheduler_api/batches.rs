@@ -133,6 +133,7 @@ fn a_detached_batch_is_cancelled_continued_and_retried() {
     await_text(&site, "mesos status work", "`mesos trigger work`");
     check(&site, "mesos logs work -f --output=out", 1, &["not done"]);
     await_text(&site, "mesos ps | grep -q work || echo none", "none");
+    await_text(&site, "mesos logs work", "slow");
 
     check(
         &site,
