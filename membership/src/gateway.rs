@@ -180,7 +180,8 @@ impl Gateway {
         let unknown = || {
             Response::text(
                 403,
-                "A gateway leads only to the masters, schedulers and agents of its cluster.\n",
+                "A gateway leads only to the masters, schedulers and agents of its cluster. For any other node, check \
+                 that it runs, and that your machine reaches its port.\n",
             )
         };
         let address = daemons.find(address).ok_or_else(unknown)?;
