@@ -173,6 +173,8 @@ fn a_site_moves_with_its_names_its_schedule_and_its_database_and_back() {
     move_the_app(&page, master);
     await_rows(master, "marathon marathon ours");
 
+    let volume = master.run("mesos volumes | grep -o 'db#\\S*'");
+    master.run(&page.step("bring an app back").replace("VOLUME", &volume));
     master.run("mesos remove db --destroy-volumes; mesos drain machine2.example.com; rm suspended");
     for machine in [agent, master] {
         machine.run(page.step("go back"));
@@ -180,7 +182,7 @@ fn a_site_moves_with_its_names_its_schedule_and_its_database_and_back() {
     master.run("systemctl start mesos-master mesos-slave");
     agent.run("systemctl start mesos-slave");
     (1..=2).for_each(|number| await_agent(master, number, "1.11.0"));
-    await_rows(master, "marathon marathon marathon");
+    await_rows(master, "marathon marathon ours marathon");
 }
 
 #[test]
