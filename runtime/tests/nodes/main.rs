@@ -10,6 +10,7 @@
 
 mod actors;
 mod ends;
+mod known_failures;
 mod layers;
 mod links;
 mod looking;
