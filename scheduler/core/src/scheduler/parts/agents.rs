@@ -43,6 +43,8 @@ pub(crate) struct Agents {
     requested: Timestamp,
     listed: Timestamp,
     next_list: Timestamp,
+    /// A plan waits for a list that is requested at this time or later.
+    required_from: Timestamp,
     /// Whether instances of an earlier release wait for a list, to learn their agents' ports.
     are_ports_wanted: bool,
     changes: BTreeSet<Changed>,
@@ -198,7 +200,8 @@ impl Agents {
 
     /// Does the same for a single look at the agents' copies.
     pub(crate) fn request_survey(&mut self, turn: &mut Turn<'_, '_>) {
-        if turn.now < self.next_list {
+        let is_required = self.requested < self.required_from && self.required_from <= turn.now;
+        if turn.now < self.next_list && !is_required {
             turn.timers.set(Timer::ListAgents, self.next_list);
         } else if !self.is_listing {
             (self.is_listing, self.requested) = (true, turn.now);
@@ -218,11 +221,9 @@ impl Agents {
         self.next_list = now;
     }
 
-    /// Lets the next request go out at `time`, unless one has gone out since.
+    /// Lets the next request go out without waiting for the interval, unless one has gone out since `time`.
     pub(crate) fn require_list_from(&mut self, time: Timestamp) {
-        if self.requested < time {
-            self.next_list = self.next_list.min(time);
-        }
+        self.required_from = self.required_from.max(time);
     }
 
     /// Records that a request has got no answer. That says nothing about the list, since the master may be out of reach.
@@ -349,7 +350,12 @@ impl Agents {
     }
 
     pub(crate) fn shift(&mut self, step: ClockStep) {
-        for time in [&mut self.requested, &mut self.listed, &mut self.next_list] {
+        for time in [
+            &mut self.requested,
+            &mut self.listed,
+            &mut self.next_list,
+            &mut self.required_from,
+        ] {
             *time = step.apply(*time);
         }
     }
