@@ -201,9 +201,11 @@ impl Agents {
     /// Does the same for a single look at the agents' copies.
     pub(crate) fn request_survey(&mut self, turn: &mut Turn<'_, '_>) {
         let is_required = self.requested < self.required_from && self.required_from <= turn.now;
-        if turn.now < self.next_list && !is_required {
+        let is_early = turn.now < self.next_list;
+        if is_early {
             turn.timers.set(Timer::ListAgents, self.next_list);
-        } else if !self.is_listing {
+        }
+        if (is_required || !is_early) && !self.is_listing {
             (self.is_listing, self.requested) = (true, turn.now);
             turn.effects.push(Effect::ListAgents);
         }
