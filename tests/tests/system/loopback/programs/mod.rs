@@ -133,3 +133,36 @@ fn local_runs_a_whole_cluster_and_exits_on_ctrl_c() {
     local.signal(rustix::process::Signal::INT);
     assert_eq!(local.wait().code(), Some(0));
 }
+
+#[test]
+fn local_names_the_proxy_that_has_its_port_after_a_crash_and_cleans_up() {
+    const ADDRESS: &str = "127.0.0.1:26990";
+    let folder = tempfile::tempdir().unwrap();
+    let start = |flags: &[&str]| {
+        let mut command = Command::new(program("mesos-local"));
+        command.arg(format!("--work_dir={}", folder.path().display()));
+        Process::start(command.arg("--scheduler_port=0").args(flags))
+    };
+    let mut local = start(&["--port=26990"]);
+    local.wait_for_line("Ready");
+    let file = folder.path().join("web.yaml");
+    let service = "service: web\ncommand: sleep 600\nports: [{publish: 26990}]";
+    std::fs::write(&file, service).unwrap();
+    let master = format!("--master={ADDRESS}");
+    let (_, printed) = run("mesos", &["deploy", &master, file.to_str().unwrap()]);
+    assert!(printed.contains("Free port 26990"), "{printed}");
+    local.signal(rustix::process::Signal::KILL);
+    local.wait();
+    crate::loopback::scheduler_api::eventually("the proxy takes the port", || {
+        std::net::TcpStream::connect(ADDRESS).is_ok()
+    });
+
+    let mut refused = start(&["--port=26990"]);
+    let code = refused.wait().code();
+    let mut cleaned = start(&["--port=0", "--recover=cleanup"]);
+    cleaned.wait_for_line("Ready");
+    cleaned.signal(rustix::process::Signal::INT);
+    assert_eq!((code, cleaned.wait().code()), (Some(1), Some(0)));
+    let printed = refused.printed();
+    assert!(printed.contains("First end it with `kill "), "{printed}");
+}
