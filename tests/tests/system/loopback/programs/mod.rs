@@ -160,7 +160,10 @@ fn local_names_the_proxy_that_has_its_port_after_a_crash_and_cleans_up() {
     let mut refused = start(&["--port=26990"]);
     let code = refused.wait().code();
     let mut cleaned = start(&["--port=0", "--recover=cleanup"]);
-    cleaned.wait_for_line("Ready");
+    let ready = cleaned.wait_for_line("Ready");
+    let master = format!("--master={}", ready.split('/').nth(2).unwrap());
+    let (status, printed) = run("mesos", &["status", &master]);
+    assert!(status.is_some() && printed.contains("web"), "{printed}");
     cleaned.signal(rustix::process::Signal::INT);
     assert_eq!((code, cleaned.wait().code()), (Some(1), Some(0)));
     let printed = refused.printed();
