@@ -235,6 +235,8 @@ fn revoke_a_pipeline(office: &Office) {
     let mut guide = Guide::read("docs/start/users-and-teams.md");
     guide.follow("Add a pipeline", &office.machines);
     let login = format!("HOME=/none MESOS_LOGIN={}", guide.copied("LOGIN_VALUE"));
+    // The agent reads the new right on its own, after the gateway has begun to accept the login.
+    laptop.wait_until(&format!("{login} mesos exec shop/web true"));
     let mut shell = laptop.spawn_as(
         "root",
         &format!("{login} mesos exec shop/web sh -c 'echo inside; sleep 1000'"),
