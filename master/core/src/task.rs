@@ -38,6 +38,8 @@ pub struct Task {
     /// Timestamp of the latest update that this master has passed on, or 0.
     passed_on: f64,
     is_acknowledged: bool,
+    /// Whether its agent has reregistered without it, and has sent no update of it since.
+    is_missing: bool,
     preempted: Preempted,
     /// Its `max_completion_time`. Agents don't report that.
     max_seconds: Option<NonZeroU32>,
@@ -184,6 +186,7 @@ impl Task {
             unacknowledged: None,
             passed_on: 0.0,
             is_acknowledged: false,
+            is_missing: false,
             preempted: Preempted::No,
             max_seconds: info.max_completion_time.and_then(|it| {
                 let seconds = u64::try_from(it.nanoseconds).ok()?.div_ceil(1_000_000_000);
@@ -228,6 +231,7 @@ impl Task {
             unacknowledged,
             passed_on: 0.0,
             is_acknowledged: false,
+            is_missing: false,
             preempted: Preempted::Unknown,
             max_seconds: None,
             resources,
@@ -430,6 +434,17 @@ impl Task {
     ) {
         self.unacknowledged = Some((state, uuid));
         self.passed_on = timestamp;
+        self.is_missing = false;
+    }
+
+    /// Records that its agent has not reported it, and is asked for it.
+    pub(crate) const fn mark_missing(&mut self) {
+        self.is_missing = true;
+    }
+
+    /// Returns whether its agent was asked for it, and has not answered.
+    pub(crate) const fn is_missing(&self) -> bool {
+        self.is_missing
     }
 
     /// Returns whether an update with a later timestamp has been passed on.

@@ -43,8 +43,8 @@ pub struct Framework {
     /// Number of completed tasks by ID.
     pub(super) completed_ids: OrdMap<TaskId, u32>,
     pub(super) completed_limit: usize,
-    /// The final states of the latest tasks that have ended without a record: invalid ones, and those that an agent has
-    /// ended before their start while it was unreachable.
+    /// The final states of the latest tasks that have ended without a record: invalid ones, and those that the master
+    /// had given up when their agent ended them.
     pub(super) unlisted_ends: Bounded<TaskId, v1::TaskState>,
     pub(super) executors: OrdMap<(AgentId, ExecutorId), Arc<Executor>>,
     pub(super) presence: OrdMap<AgentId, u32>,

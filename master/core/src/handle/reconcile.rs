@@ -181,9 +181,13 @@ impl Master {
     /// allow.
     fn unknown(&self, framework: &Framework, state: TaskState) -> Verdict<'static> {
         let message = match state {
-            TaskState::TaskGone => "Reconciliation: Task is unknown to the agent",
+            TaskState::TaskGone | TaskState::TaskDropped => {
+                "Reconciliation: Task is unknown to the agent"
+            }
             TaskState::TaskError => "Reconciliation: Task was invalid",
-            TaskState::TaskKilled | TaskState::TaskFailed => "Reconciliation: Latest task state",
+            TaskState::TaskFinished | TaskState::TaskKilled | TaskState::TaskFailed => {
+                "Reconciliation: Latest task state"
+            }
             TaskState::TaskUnreachable => "Reconciliation: Task is unreachable",
             TaskState::TaskGoneByOperator => "Reconciliation: Task is gone",
             _ => "Reconciliation: Task is unknown",

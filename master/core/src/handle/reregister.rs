@@ -240,6 +240,9 @@ impl Master {
             if removed.has_reported_end() {
                 record.add_completed(removed);
                 self.frameworks.recount(&framework);
+            } else if removed.is_missing() {
+                // The agent's answer may still arrive, and must not be a second end.
+                record.add_unlisted_end(task.clone(), v1::TaskState::TaskDropped);
             }
             lost.entry(framework)
                 .or_default()
@@ -321,7 +324,7 @@ impl Master {
         self.rescind_unfit_offers(turn, id);
         let message = SlaveReregisteredMessage {
             slave_id: id.to_proto(),
-            reconciliations: self.missing_tasks(turn, id, &reported),
+            reconciliations: self.ask_for_missing_tasks(turn, id, &reported),
             connection: Some(self.agent_connection()),
         };
         turn.tell_agent(from, MasterToAgent::Reregistered(message));
@@ -510,8 +513,8 @@ impl Master {
 
     /// Returns reconciliation requests for tasks that the agent did not report. Their launch may
     /// have been lost, or may have crossed with the report.
-    fn missing_tasks(
-        &self,
+    fn ask_for_missing_tasks(
+        &mut self,
         turn: &Turn<'_, '_>,
         id: &AgentId,
         reported: &BTreeSet<(FrameworkId, TaskId)>,
@@ -522,8 +525,9 @@ impl Master {
         let mut missing: BTreeMap<&FrameworkId, Vec<v1::TaskStatus>> = BTreeMap::new();
         for key in agent.tasks().iter().filter(|it| !reported.contains(it)) {
             let (framework, task) = key;
-            let task = self.frameworks.get(framework).and_then(|it| it.task(task));
-            if let Some(task) = task {
+            let record = self.frameworks.get_mut(framework);
+            if let Some(task) = record.and_then(|record| record.task_mut(task)) {
+                task.mark_missing();
                 let verdict = Verdict {
                     state: task.reported_state(),
                     reason: Reason::Reconciliation,

@@ -94,11 +94,16 @@ impl Master {
             self.record_task_status(turn, (&framework_id, &task_id), &status, latest, has_room);
         }
         if !is_known
-            && let TaskState::TaskKilled | TaskState::TaskFailed | TaskState::TaskError = told
+            && let TaskState::TaskFinished
+            | TaskState::TaskKilled
+            | TaskState::TaskFailed
+            | TaskState::TaskError
+            | TaskState::TaskDropped = told
             && let Some(framework) = self.frameworks.get_mut(&framework_id)
             && framework.task(&task_id).is_none()
         {
-            // An agent's report leaves out a task that has ended before it reached its executor.
+            // An agent's report leaves out a task that has ended before it reached its executor. An update can also
+            // arrive after the master has called its task lost.
             framework.add_unlisted_end(task_id.clone(), told);
         }
         if is_awaited {

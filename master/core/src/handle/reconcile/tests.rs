@@ -156,19 +156,20 @@ fn an_invalid_task_keeps_its_final_state() {
     );
 }
 
-// Seed 60004109.
+// Seeds 60004109 and 71001619.
 #[test]
 fn a_task_that_its_agent_has_not_reported_keeps_its_final_state() {
-    let mut world = World::new();
-    let agent = world.agent(1, RESOURCES);
-    let (framework, _) = world.framework();
-    let killed = TaskState::TaskKilled;
-    let effects = world.update(1, &agent, &framework, &"t".into(), killed, 1);
-    assert_eq!(statuses(&effects)[0].state(), killed);
-    assert_eq!(
-        ask(&mut world, &framework, &[("t", Some(&agent))]),
-        [("t".to_owned(), killed)]
-    );
+    for end in [TaskState::TaskKilled, TaskState::TaskFinished] {
+        let mut world = World::new();
+        let agent = world.agent(1, RESOURCES);
+        let (framework, _) = world.framework();
+        let effects = world.update(1, &agent, &framework, &"t".into(), end, 1);
+        assert_eq!(statuses(&effects)[0].state(), end);
+        assert_eq!(
+            ask(&mut world, &framework, &[("t", Some(&agent))]),
+            [("t".to_owned(), end)]
+        );
+    }
 }
 
 #[test]

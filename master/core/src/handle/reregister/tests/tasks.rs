@@ -133,6 +133,25 @@ fn kills_are_repeated_when_the_agent_returns() {
     ));
 }
 
+/// The agent answers `TASK_DROPPED`, and repeats that until it is acknowledged.
+#[test]
+fn a_lost_launch_has_one_end_although_its_agents_answer_is_delayed() {
+    let mut world = World::new();
+    let agent = world.agent(1, RESOURCES);
+    let info = with_capability(framework_info(), Capability::PartitionAware);
+    let (framework, _) = world.framework_with(info);
+    let lost = world.task(&framework, &agent, "never launched");
+    send(&mut world, 1, report(1, &agent, RESOURCES));
+    world.lose(1, &agent);
+
+    let effects = send(&mut world, 1, report(1, &agent, RESOURCES));
+    let [end] = statuses(&effects)[..] else {
+        panic!("{effects:?}")
+    };
+    assert_eq!(end.task_id, lost.to_proto());
+    assert_eq!(end.state(), TaskState::TaskDropped);
+}
+
 #[test]
 fn tasks_of_an_unreachable_agent_continue_when_it_returns() {
     let mut world = World::new();
