@@ -115,6 +115,10 @@ impl Candidate {
         let (node, me) = (context.node().clone(), context.me().clone());
         let published = Published::later(route.help, move |request, responder| {
             match view.is_leading() {
+                // Its state may lack what the next leader has confirmed. The process is about to end.
+                true if view.is_lease_over(Instant::now()) => {
+                    responder.answer(unavailable("this scheduler no longer leads"));
+                }
                 true => (route.serve)(request, responder),
                 false => node.send_local(&me, &me, PassOn(request, responder)),
             }

@@ -200,6 +200,14 @@ impl Leader {
         self.store.lease().map(|lease| self.confirmed + lease / 3)
     }
 
+    fn lease_end(&self) -> Option<Instant> {
+        self.store.lease().map(|lease| self.confirmed + lease)
+    }
+
+    fn publish_lease(&self) {
+        self.view.lease_end.store(self.lease_end().map(Arc::new));
+    }
+
     /// Schedules the next batch, for the case that no event causes one before.
     fn set_tick_timer(&mut self, context: &mut Context<'_, Self>) {
         let now = Timestamp::from(context.wall_time());
@@ -360,6 +368,7 @@ impl Actor for Leader {
     }
 
     fn initialize(&mut self, context: &mut Context<'_, Self>) {
+        self.publish_lease();
         self.driver.start(context);
         self.lose_master(Input::Disconnected, context);
     }
@@ -418,7 +427,7 @@ impl BatchActor for Leader {
     fn store(&mut self, writes: Vec<Write>, context: &mut Context<'_, Self>) {
         self.records_written.add(writes.len() as u64);
         let (started, commit) = (context.now(), self.store.commit(writes));
-        let deadline = self.store.lease().map(|lease| self.confirmed + lease);
+        let deadline = self.lease_end();
         let commit = async move {
             match deadline {
                 Some(deadline) => tokio::time::timeout_at(deadline, commit)
@@ -433,6 +442,7 @@ impl BatchActor for Leader {
             move |leader, result, context| match result {
                 Ok(()) => {
                     leader.confirmed = started;
+                    leader.publish_lease();
                     leader.stored(WRITE_NAME, context);
                 }
                 Err(error) => leader.fail(format!("can't store the state: {error}"), context),

@@ -9,6 +9,7 @@ use arc_swap::ArcSwapOption;
 use daemon::{Authorization, SharedSnapshot};
 use extensions::team_usage::UsageTable;
 use model::uploads::Upload;
+use runtime::Instant;
 use runtime::metrics::Metrics;
 use scheduler_core::Timestamp;
 use scheduler_core::access::Rights;
@@ -40,6 +41,8 @@ pub(super) struct View {
     pub(super) agents: SharedAgentList,
     pub(super) health: Health,
     is_leading: AtomicBool,
+    /// The time until which no other scheduler can take over. `None` if the store has no lease.
+    pub(super) lease_end: ArcSwapOption<Instant>,
 }
 
 impl View {
@@ -57,6 +60,7 @@ impl View {
             agents: SharedAgentList::default(),
             health: Health::default(),
             is_leading: AtomicBool::new(false),
+            lease_end: ArcSwapOption::empty(),
         });
         daemon::metrics::describe(metrics, super::metrics::DESCRIPTIONS);
         daemon::metrics::describe(metrics, super::workload_metrics::DESCRIPTIONS);
@@ -84,6 +88,14 @@ impl View {
 
     pub(super) fn is_leading(&self) -> bool {
         self.is_leading.load(Ordering::Acquire)
+    }
+
+    /// Returns whether another scheduler may have taken over, for example during a pause of this process.
+    pub(super) fn is_lease_over(&self, now: Instant) -> bool {
+        self.lease_end
+            .load()
+            .as_deref()
+            .is_some_and(|end| *end <= now)
     }
 
     fn gauges(&self, now: Timestamp) -> Vec<(String, f64)> {

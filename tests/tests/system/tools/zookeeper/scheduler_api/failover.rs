@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeSet, VecDeque};
 use std::fs;
-use std::net::SocketAddr;
+use std::io::{Read as _, Write as _};
+use std::net::{SocketAddr, TcpStream};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::process::Command;
@@ -296,6 +297,25 @@ fn a_secret_survives_the_leader_and_is_encrypted_in_zookeeper() {
     for scheduler in &site.schedulers {
         assert!(!scheduler.printed().contains("hunter2"));
     }
+}
+
+#[test]
+fn a_leader_that_was_replaced_during_a_pause_does_not_answer_from_its_state() {
+    let mut site = ReplicatedSchedulers::start();
+    let former = site.schedulers.pop_front().unwrap();
+    former.signal(Signal::STOP);
+    site.wait_for_leader();
+    site.mesos("deploy -", "job: newer\ncommand: 'true'");
+
+    // The kernel takes the request, and the process finds it when it continues.
+    let mut connection = TcpStream::connect(address(&former)).unwrap();
+    let request = "GET /v1/workloads/newer HTTP/1.0\r\n\r\n";
+    connection.write_all(request.as_bytes()).unwrap();
+    former.signal(Signal::CONT);
+    let mut answer = String::new();
+    // The process may end before it has answered.
+    let _ = connection.read_to_string(&mut answer);
+    assert!(answer.is_empty() || answer.contains(" 503 "), "{answer}");
 }
 
 #[test]
