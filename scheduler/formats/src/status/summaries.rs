@@ -341,7 +341,7 @@ fn word_advice(workload: &Workload, state: &State, obstacle: &Obstacle) -> Optio
         }
         Obstacle::UnknownTask(task) => {
             return Some(format!(
-                "`mesos state adopt {name}` keeps them, and `mesos kill {}` ends one of them. \
+                "An administrator keeps them with `mesos state adopt {name}`, and `mesos kill {}` ends one of them. \
                  If their agent will not return, `mesos abandon {name}` stops waiting.",
                 task_name(task)
             ));
@@ -373,7 +373,7 @@ fn word_advice(workload: &Workload, state: &State, obstacle: &Obstacle) -> Optio
         }
         Obstacle::UnknownVolume(id) => {
             return Some(format!(
-                "`mesos state adopt {name} --volume={id}` uses it, and stops the tasks on the volume's other copy, if any. \
+                "An administrator can use it with `mesos state adopt {name} --volume={id}`, which stops the tasks on the volume's other copy, if any. \
                  `mesos abandon {name}` goes on without it. First look at `mesos volumes`, which shows its size and last use."
             ));
         }
