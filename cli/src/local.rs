@@ -122,18 +122,23 @@ async fn run(flags: Flags, rest: Vec<String>) -> Result<ExitReason, Problem> {
             Err(error) => complain(&format!("The scheduler can't start: {error}")),
         }
     }
-    say(&format!(
+    let greeting = format!(
         "Ready. Open {} or try\n  \
          mesos run --master={master} 'echo hello'\n  \
          mesos agents --master={master}\n\
          Logs are in {}. Ctrl-C ends the cluster.",
         tls::url(masters.address()),
         log_dir.display()
-    ));
-
+    );
+    let serving = async {
+        say(&greeting);
+        masters.ended().await
+    };
     tokio::select! {
+        // Ctrl-C must be handled before the greeting invites it.
+        biased;
         () = daemon::interrupted() => {}
-        reason = masters.ended() => return Ok(ExitReason::Failed(reason)),
+        reason = serving => return Ok(ExitReason::Failed(reason)),
     }
     say("\nEnding the cluster …");
     for agent in &agents {
