@@ -7,7 +7,7 @@ use std::time::Duration;
 use master_core::Snapshot;
 use messages::v1::TaskState;
 use messages::v1::task_status::Reason;
-use model::ids::{FrameworkId, TaskId};
+use model::ids::{AgentId, FrameworkId, TaskId};
 
 use super::{Findings, Invariant};
 use crate::events::Event;
@@ -28,6 +28,7 @@ pub struct Updates {
 #[derive(Default)]
 struct Stream {
     agent: usize,
+    agent_id: Option<AgentId>,
     /// States sent by the executor, in order.
     said: Vec<TaskState>,
     /// Numbers of the updates that the agent has accepted.
@@ -89,6 +90,11 @@ impl Invariant for Updates {
 
     fn event(&mut self, _: Duration, event: &Event, found: &mut Findings) {
         match event {
+            Event::Accepted(_, _, launches, _) => {
+                for (task, agent) in launches {
+                    self.streams.entry(task.clone()).or_default().agent_id = Some(agent.clone());
+                }
+            }
             Event::Launched {
                 agent,
                 framework,
@@ -155,6 +161,10 @@ impl Invariant for Updates {
                     let stream = self.streams.entry(update.task.clone()).or_default();
                     stream.acknowledged.insert(number);
                 }
+            }
+            // An agent that is marked as gone may crash before it has shut down.
+            Event::Operated(agent, Some(200)) => {
+                self.void(|_, stream| stream.agent_id.as_ref() == Some(agent));
             }
             // The agent was removed from the cluster. The next one has another ID.
             Event::Ended(host, _) => {

@@ -53,6 +53,7 @@ const BUGS: &[Planted] = planted![
     ignores_zones at 39 with ["Short, layout: Zones"] => "spread",
     ignores_after at 5 with ["after: Some"] => "versions",
     rolls_back_for_a_scale at 10 with ["Short", "Scale"] => "versions",
+    underrates_a_large_version at 158 with ["TooLarge", "Short"] => "versions",
     ignores_a_pause at 48 with ["Periodic", "PauseJob"] => "changes",
     skips_the_job at 4 with ["after: None, job: Some"] => "gates",
     skips_the_promotion at 28 with ["canary: 1"] => "gates",
@@ -111,6 +112,18 @@ fn rolls_back_for_a_scale(seam: Seam<'_>, _: &mut Memory) -> Fate {
         && let Some((path, _)) = request.path.split_once("&instances=")
     {
         request.path = path.replace("/scale/", "/rollback/");
+    }
+    Passes
+}
+
+/// Makes a version fit that exceeds its quota, so that instances stop for it.
+fn underrates_a_large_version(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    if let Seam::Request(request) = seam {
+        for definition in request.body.as_array_mut().into_iter().flatten() {
+            if definition["command"].to_string().contains("TooLarge") {
+                definition["cpus"] = json!(0.05);
+            }
+        }
     }
     Passes
 }

@@ -8,7 +8,7 @@ use simulator::parts::{load, place};
 
 use super::facts::Fact;
 use super::site::Site;
-use super::stops::stop_in;
+use super::stops::stops_in;
 use super::store::Disk;
 use super::workloads;
 use crate::events::Event;
@@ -34,10 +34,7 @@ pub async fn run(number: usize, disk: Disk, site: Site, scene: Scene) -> turmoil
         if let Err(difference) = core.audit_plans(now) {
             panic!("planning everything again gives {difference}");
         }
-        for stop in effects
-            .iter()
-            .filter_map(|effect| stop_in(effect, core.state()))
-        {
+        for stop in stops_in(effects, core.state()) {
             observer.note(Event::Fact(Fact::Stopping(stop)));
         }
     }));

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use scheduler_core::event::Event;
-use scheduler_core::state::{Goal, Revision, State, Workload};
+use scheduler_core::state::{Goal, Instance, Revision, State, Workload};
 use scheduler_core::{Effect, Name, Timestamp};
 use scheduler_formats::status::Status;
 
@@ -17,10 +17,25 @@ pub fn program_of(name: &Name, revision: &Arc<Revision>, state: &State) -> Progr
     Program::find(&command).expect("each command is a program")
 }
 
-/// Returns the stop that an effect announces. `state` is the one at the end of the effect's batch.
-pub fn stop_in(effect: &Effect, state: &State) -> Option<Stop> {
-    let Effect::Publish(Event::Stopped(name, instance, reason)) = effect else {
+/// Returns the stops that a batch of effects announces. `state` is the one at the end of that batch.
+pub fn stops_in(effects: &[Effect], state: &State) -> impl Iterator<Item = Stop> {
+    (0..effects.len()).filter_map(|first| first_stop(&effects[first..], state))
+}
+
+/// Returns the stop that the first effect announces.
+fn first_stop(effects: &[Effect], state: &State) -> Option<Stop> {
+    let [
+        Effect::Publish(Event::Stopped(name, instance, reason)),
+        later @ ..,
+    ] = effects
+    else {
         return None;
+    };
+    // A batch can have the decisions of several inputs.
+    let stops_later = |other: &Instance| {
+        later.iter().any(|effect| {
+            matches!(effect, Effect::Publish(Event::Stopped(_, stopped, _)) if stopped.id == other.id)
+        })
     };
     let workload = state
         .workloads
@@ -30,7 +45,7 @@ pub fn stop_in(effect: &Effect, state: &State) -> Option<Stop> {
     let staying = workload
         .instances
         .values()
-        .filter(|other| other.goal == Goal::Run || other.keeps_volumes());
+        .filter(|other| other.goal == Goal::Run || other.keeps_volumes() || stops_later(other));
     Some(Stop {
         task: instance.task_id.clone(),
         reason: reason.clone(),

@@ -28,6 +28,9 @@ pub const LAG: Duration = Duration::from_secs(8);
 /// has lost data is only given up after five heartbeats of 15 seconds each.
 const RECOVERY: Duration = Duration::from_secs(100);
 
+/// Free memory of an agent below which a pod may not fit there.
+const ROOM_MEGABYTES: f64 = 128.0;
+
 pub struct Truth {
     pub plan: Arc<Plan>,
     pub now: Duration,
@@ -116,6 +119,8 @@ pub struct Task {
     /// Time from which the scheduler had a reason to do without it, other than its own kill. It is
     /// cleared once the scheduler must know that the task is back.
     pub lost: Option<Duration>,
+    /// Whether the master has lost its agent after its kill was sent. The scheduler then forgets it, although it may run.
+    pub is_stranded: bool,
     /// Time when it began to end.
     pub ending: Option<Duration>,
     pub ended: Option<Duration>,
@@ -126,6 +131,8 @@ pub struct Task {
 pub struct Decision {
     pub at: Duration,
     pub reason: StopReason,
+    /// The programs that the workload was meant to run then.
+    pub wanted: Vec<Program>,
 }
 
 #[derive(Debug)]
@@ -186,6 +193,8 @@ pub struct Agent {
     pub broken_until: Duration,
     /// The last time at which a task was lost on it.
     pub last_loss: Option<Duration>,
+    /// The last time at which tasks left no room on it.
+    pub last_full: Option<Duration>,
 }
 
 impl Wish {
@@ -598,6 +607,10 @@ impl Truth {
             if agent.deactivation().is_some() || agent.unavailability().is_some() {
                 self.agents[number].drained = Some(now);
             }
+            let used: f64 = agent.used().values().map(|used| used.mem().to_f64()).sum();
+            if agent.total().mem().to_f64() - used < ROOM_MEGABYTES {
+                self.agents[number].last_full = Some(now);
+            }
             usable[number] = agent.is_active() && !self.is_draining(number);
         }
         for (agent, is_usable) in self.agents.iter_mut().zip(usable) {
@@ -732,6 +745,7 @@ impl Truth {
                 let decision = Decision {
                     at: now,
                     reason: stop.reason.clone(),
+                    wanted: stop.wanted.clone(),
                 };
                 self.stops.insert(stop.task.clone(), decision);
             }
@@ -805,7 +819,13 @@ impl Truth {
             Fact::Unreachable(agent) => {
                 self.unreachable.insert(agent.clone());
                 self.lose_proxies(agent);
-                self.change(|_, it| it.launch.agent_id == *agent, |it| it.lose(now))
+                self.change(
+                    |_, task| task.launch.agent_id == *agent,
+                    |task| {
+                        task.is_stranded |= task.killed.is_some();
+                        task.lose(now);
+                    },
+                )
             }
             Fact::MarkedGone(id) => {
                 self.gone.insert(id.clone());
@@ -933,6 +953,7 @@ impl Truth {
             is_cut_short: false,
             killed: None,
             lost: None,
+            is_stranded: false,
             ending: None,
             ended: None,
         };

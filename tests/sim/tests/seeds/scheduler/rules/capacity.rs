@@ -8,14 +8,14 @@ use model::ids::TaskId;
 use super::Rule;
 use crate::cases::Limit;
 use crate::events::Event;
-use crate::scheduler::facts::{Change, Fact};
+use crate::scheduler::facts::Fact;
 use crate::scheduler::truth::{Task, Truth};
 use crate::scheduler::workloads::{Layout, Service};
 
 #[derive(Default)]
 pub struct Capacity {
-    /// The tasks whose stops a removal has overtaken. They were judged at the removal, since their kills may come under
-    /// a new definition.
+    /// The tasks whose stops a request for fewer instances, or a removal, has overtaken. They were judged at that request,
+    /// since their kills may come after further stops, and under a new definition.
     overtaken: BTreeSet<TaskId>,
 }
 
@@ -71,13 +71,16 @@ fn check_stop(
 }
 
 impl Capacity {
-    /// Judges the stops of a workload that the scheduler has decided on, and whose kills have not been sent.
+    /// Judges the stops of a workload whose kills have not been sent, if the latest request asks for fewer instances.
     fn check_unsent(&mut self, workload: usize, truth: &Truth) -> Option<String> {
+        let asked = truth.wishes[workload].last()?.count;
         let mut unsent = (truth.tasks_of(workload))
             .filter(|task| task.killed.is_none() && truth.stop_reason(task).is_some());
         unsent.find_map(|task| {
-            self.overtaken.insert(task.launch.task.clone());
-            check_stop(task, truth.count_at_stop(task)?, &self.overtaken, truth)
+            let count = truth.count_at_stop(task)?;
+            let is_fewer = asked.is_none_or(|asked| (asked as usize) < count);
+            (is_fewer && self.overtaken.insert(task.launch.task.clone()))
+                .then(|| check_stop(task, count, &self.overtaken, truth))?
         })
     }
 }
@@ -95,7 +98,6 @@ impl Rule for Capacity {
             }
             Event::Fact(Fact::Asked(changes)) => changes
                 .iter()
-                .filter(|(_, change)| matches!(change, Change::Remove | Change::Retire))
                 .find_map(|(workload, _)| self.check_unsent(*workload, truth)),
             // The drain that follows stops all that is left.
             Event::Fact(Fact::Evacuated(agent)) => {

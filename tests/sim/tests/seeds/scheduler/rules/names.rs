@@ -96,7 +96,10 @@ impl Names {
             return false;
         }
         let own = [
-            (client.lost.is_some(), Limit::Unreachable),
+            (
+                client.lost.is_some() || client.is_stranded,
+                Limit::Unreachable,
+            ),
             (is_just_lost, Limit::Delay),
         ];
         truth.violates("names", true, &[limits, own].concat())

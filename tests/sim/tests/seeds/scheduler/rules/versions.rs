@@ -135,7 +135,10 @@ impl Versions {
             // The operator lifts the quota afterwards.
             && truth.now < truth.plan.cluster.quiet_from;
         let limits = [(!truth.is_calm_since(Duration::ZERO), Limit::Outage)];
-        let is_replaced = truth.stop_reason(victim) == Some(&StopReason::Outdated);
+        // The stop may have been decided for an earlier version, which did fit.
+        let is_replaced = truth.stops.get(&victim.launch.task).is_some_and(|stop| {
+            stop.reason == StopReason::Outdated && stop.wanted.iter().copied().any(is_too_large)
+        });
         (is_case && truth.violates("versions", is_replaced, &limits)).then(|| {
             format!(
                 "{} was stopped for a version that can't fit",
