@@ -24,11 +24,17 @@ impl Runs {
             let is_shared = match run.cause {
                 Cause::Request => run.due < doubt.began,
                 Cause::Deployment(version) => Timestamp(version) <= doubt.version,
-                // A run that also stands for a later time is needed in any case.
-                Cause::Schedule { until } => {
-                    run.due < doubt.began
-                        && first_fresh_time.is_none_or(|time| Timestamp(until) < time)
-                }
+                Cause::Schedule { until } => match first_fresh_time {
+                    // A run that also stands for a later time is needed in any case. Its task is told that time, since
+                    // a lost state may have had a run for the earlier ones.
+                    Some(time) if time <= Timestamp(until) => {
+                        if run.launches == 0 {
+                            run.due = run.due.max(time);
+                        }
+                        false
+                    }
+                    _ => run.due < doubt.began,
+                },
                 Cause::Parents(_) => self.is_parent_in_doubt,
             };
             // The restored state's clock may have been ahead, so `began` proves nothing about its own launches.

@@ -13,6 +13,7 @@ use scheduler_core::state::{JobTrouble, Obstacle, Outcome, RunResult};
 use crate::cluster::{Cluster, job, name, put, service};
 use crate::group_volumes::trigger;
 use crate::jobs::{each_minute, results};
+use crate::placement::variable;
 use crate::restored::restore_records;
 
 /// Returns the numbers of the runs that a job has launched.
@@ -213,6 +214,31 @@ fn a_restored_state_waits_only_a_minute_for_an_agent_that_is_away() {
     restore(&mut cluster, export);
     cluster.pass(70);
     assert_eq!(starts(&cluster, "job").len(), 5);
+}
+
+// Seed 73000842.
+#[test]
+fn a_run_after_the_wait_for_an_agent_does_not_get_the_time_of_a_lost_one() {
+    let mut cluster = with_job("work", each_minute());
+    cluster.pass(90);
+    let export = cluster.records.clone();
+    cluster.pass(40);
+    let first_agent = cluster.launched[1].agent_id.value.clone();
+    cluster.cut_off(&first_agent);
+    cluster.pass(60);
+    cluster.heal();
+    let second_agent = cluster.launched[2].agent_id.value.clone();
+    assert_ne!(second_agent, first_agent);
+
+    cluster.away.insert(second_agent);
+    restore(&mut cluster, export);
+    cluster.pass(70);
+
+    let times: Vec<_> = (cluster.launched.iter())
+        .map(|task| variable(task, "CHRONOS_JOB_RUN_TIME").value())
+        .collect();
+    assert_eq!(times.len(), 4);
+    assert!(times.is_sorted_by(|one, next| one < next), "{times:?}");
 }
 
 #[test]
