@@ -64,7 +64,9 @@ fn of_a_service(browser: &mut Browser, laptop: &Machine) {
         laptop.wait_until(
             "mesos status web > now; grep '1/1, running$' now && ! grep -f instance now",
         );
-        browser.eval("location.reload()");
+        // The page stays until its successor has arrived.
+        browser.eval("window.isStale = true; location.reload()");
+        browser.wait_until("!window.isStale");
     }
     browser.wait_until("document.readyState == 'complete' && (window.prompt = () => '2')");
     browser.click("button", "Scale");

@@ -66,12 +66,29 @@ pub(super) fn clone_the_agent(machines: &mut Machines) {
     let (clone, laptop) = (&machines[CLONE], &machines[LAPTOP]);
     let token = laptop.run("mesos token agent --scaling-group=workers | tee workers.token");
     let join = format!("mesos join {token}");
+    await_latest_roster(machines, CLONE);
     assert_harmless(clone, &join, "is a copy of 10.0.0.4");
     assert!(!database::runs_on(clone));
     clone.run(&format!("mesos leave; rm -r /var/lib/mesos/*; {join}"));
     await_agent(laptop, CLONE);
     await_agent(laptop, AGENT);
     assert_eq!(database::process(&machines[AGENT]), process);
+}
+
+/// Waits until a machine's `mesos-membership` has written the latest change of the roster to its files.
+fn await_latest_roster(machines: &Machines, number: u8) {
+    let print = |file: &str, path: &str| {
+        format!(
+            "python3 -c 'import json, sys; print(json.load(sys.stdin){path})' < /etc/mesos/cluster/{file}"
+        )
+    };
+    let of_roster = print("cluster.json", r#"["roster"]["revision"]"#);
+    let revisions = SERVERS
+        .into_iter()
+        .map(|server| machines[server].run(&of_roster).parse::<u64>().unwrap());
+    let latest = revisions.max().unwrap();
+    let of_receipt = print("receipt.json", r#"["revision"]"#);
+    machines[number].wait_until(&format!("[ $({of_receipt}) -ge {latest} ]"));
 }
 
 /// Loses all servers after a backup, and restores that on one server at another address. The agents follow.
