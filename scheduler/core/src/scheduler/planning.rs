@@ -253,7 +253,7 @@ impl Scheduler {
             let (old, new): (String, String) = rest.take(20).unzip();
             Err(format!("another state: {old} became {new}"))
         } else if copy.next_tick() < self.next_tick() {
-            Err("an earlier timer".to_owned())
+            Err(format!("an earlier timer: {:?}", copy.timers.first()))
         } else {
             Ok(())
         }

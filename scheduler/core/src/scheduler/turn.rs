@@ -117,8 +117,12 @@ impl Timers {
         }
     }
 
+    pub(crate) fn first(&self) -> Option<&(Timestamp, Timer)> {
+        self.queue.first()
+    }
+
     pub(crate) fn next_due(&self) -> Option<Timestamp> {
-        self.queue.first().map(|(time, _)| *time)
+        self.first().map(|(time, _)| *time)
     }
 
     pub(crate) fn pop_due(&mut self, now: Timestamp) -> Option<Timer> {
