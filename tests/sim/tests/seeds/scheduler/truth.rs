@@ -28,9 +28,6 @@ pub const LAG: Duration = Duration::from_secs(8);
 /// has lost data is only given up after five heartbeats of 15 seconds each.
 const RECOVERY: Duration = Duration::from_secs(100);
 
-/// Free memory of an agent below which a pod may not fit there.
-const ROOM_MEGABYTES: f64 = 128.0;
-
 pub struct Truth {
     pub plan: Arc<Plan>,
     pub now: Duration,
@@ -193,8 +190,6 @@ pub struct Agent {
     pub broken_until: Duration,
     /// The last time at which a task was lost on it.
     pub last_loss: Option<Duration>,
-    /// The last time at which tasks left no room on it.
-    pub last_full: Option<Duration>,
 }
 
 impl Wish {
@@ -606,10 +601,6 @@ impl Truth {
             }
             if agent.deactivation().is_some() || agent.unavailability().is_some() {
                 self.agents[number].drained = Some(now);
-            }
-            let used: f64 = agent.used().values().map(|used| used.mem().to_f64()).sum();
-            if agent.total().mem().to_f64() - used < ROOM_MEGABYTES {
-                self.agents[number].last_full = Some(now);
             }
             usable[number] = agent.is_active() && !self.is_draining(number);
         }

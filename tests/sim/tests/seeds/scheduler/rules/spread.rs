@@ -126,13 +126,6 @@ impl Spread {
             (!truth.is_calm_since(since), Limit::Outage),
             (truth.was_filled_since(since), Limit::NoRoom),
             (
-                truth
-                    .agents
-                    .iter()
-                    .any(|agent| agent.last_full >= Some(since)),
-                Limit::NoRoom,
-            ),
-            (
                 (0..truth.agents.len())
                     .filter(|it| is_good(*it, before.at, truth))
                     .count()
