@@ -51,7 +51,10 @@ impl Scheduler {
             if self.needs().agent_list(&self.plan_queue) {
                 self.agents.request_list(turn);
             } else {
-                self.agents.end_survey(turn.now);
+                if self.agents.end_survey(turn.now) {
+                    // Without the list, any agent may answer again.
+                    self.descriptions.send(&mut self.store, &self.agents, turn);
+                }
                 if self.needs().survey() {
                     self.agents.request_survey(turn);
                 }

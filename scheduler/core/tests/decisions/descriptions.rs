@@ -5,12 +5,12 @@ use std::time::Duration;
 use messages::v1::TaskState;
 use scheduler_core::records::Records;
 use scheduler_core::request::{Adoption, Change, Import, ImportTarget, MoveStep, Refusal, Request};
-use scheduler_core::spec::{Spec, Volume, VolumeSource};
+use scheduler_core::spec::{Job, Spec, Volume, VolumeSource};
 use scheduler_core::state::{MoveStage, Obstacle};
-use scheduler_core::{MoveId, VolumeId};
+use scheduler_core::{Input, MoveId, VolumeId};
 
-use crate::cluster::{Cluster, name, put, service};
-use crate::group_volumes::{consumer, copy, deploy_all, mounted};
+use crate::cluster::{Cluster, job, name, put, service};
+use crate::group_volumes::{consumer, copy, deploy_all, mounted, trigger, with};
 use crate::restored::restore_records;
 use crate::volumes::{database, volume_id, volume_with};
 
@@ -447,4 +447,24 @@ fn a_copy_is_not_adopted_before_it_has_told_that_it_is_replaced() {
     cluster.slow_describer = None;
     cluster.pass(100);
     assert_eq!(cluster.agents(), [last.as_str()]);
+}
+
+// Seed 73001921 of `resuming`.
+#[test]
+fn a_question_is_repeated_although_a_survey_has_missed_its_agent() {
+    let cluster = &mut Cluster::with_addresses(1);
+    let dump = put("shop/dump", with(job("work", Job::default()), &["a"]));
+    cluster.change(vec![dump]).unwrap();
+    trigger(cluster, "shop/dump");
+    cluster.pass(30);
+    cluster.slow_describer = Some("a0".to_owned());
+    cluster.loses_lists = true;
+    cluster.restart_after(Duration::from_secs(1));
+    cluster.step();
+    cluster.step();
+    // The list arrives in the batch in which the question's timer fires.
+    cluster.now = cluster.now + Duration::from_millis(1);
+    cluster.feed(Input::Agents(Some(Vec::new())));
+    cluster.step();
+    assert!(cluster.scheduler.next_tick() <= Some(cluster.now + Duration::from_secs(2)));
 }

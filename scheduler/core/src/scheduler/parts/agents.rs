@@ -211,11 +211,14 @@ impl Agents {
         }
     }
 
-    /// Sets a list aside that only a survey has asked for. A later plan would take it for a recent one.
-    pub(crate) fn end_survey(&mut self, now: Timestamp) {
-        if !self.was_polled && self.list_state == ListState::Available {
+    /// Sets a list aside that only a survey has asked for, since a later plan would take it for a recent one. Returns
+    /// whether there was such a list.
+    pub(crate) fn end_survey(&mut self, now: Timestamp) -> bool {
+        let is_survey = !self.was_polled && self.list_state == ListState::Available;
+        if is_survey {
             (self.list_state, self.next_list) = (ListState::Pending, now);
         }
+        is_survey
     }
 
     /// Lets the next request go out without waiting for the interval.
