@@ -3,7 +3,7 @@
 use model::Scalar;
 use model::claims::{ClaimReport, ClaimState, ClaimStatus};
 use scheduler_core::Input;
-use scheduler_core::request::Request;
+use scheduler_core::request::{Change, Request};
 use scheduler_core::spec::{Constraint, Count, Operator};
 use scheduler_core::state::Outcome;
 
@@ -173,4 +173,22 @@ fn a_database_goes_on_and_claims_its_growth_only_if_its_agent_is_large_enough() 
             may_get_room
         );
     }
+}
+
+/// A known failure: see tests/sim/known-failures.json.
+#[test]
+#[should_panic(expected = "no claim covers the reservation")]
+fn a_stopped_database_claims_its_reservation_back_from_another_framework() {
+    let mut cluster = Cluster::new(1);
+    cluster.deploy(put("db", database("db", 1)));
+    cluster.deploy(Change::Scale(name("db"), 0));
+    cluster.withheld.insert("a0".to_owned());
+    cluster.start(Change::Scale(name("db"), 1));
+    cluster.pass(10);
+    assert!(cluster.workload("db").waiting.is_some());
+    let mut claims = cluster.claims.claims.values();
+    assert!(
+        claims.any(|claim| claim.needs.get("cpus") > Scalar::ZERO),
+        "no claim covers the reservation"
+    );
 }

@@ -253,3 +253,24 @@ fn a_member_gets_one_share_for_all_her_frameworks() {
         .filter(|it| it.framework_id.as_str() == id(2, 7));
     assert_eq!((offers.len(), of_second.count()), (8, 4));
 }
+
+/// A known failure: see tests/sim/known-failures.json. Frameworks without claims must keep this order, as in Apache Mesos.
+#[test]
+#[should_panic(expected = "the richer team has got the turn")]
+fn an_unanswered_offer_costs_a_batch_no_turn_on_another_agent() {
+    let mut cluster = Cluster::new();
+    cluster.add_framework("rich", &["shop"]);
+    cluster.add_framework("poor", &["lab"]);
+    for (id, total) in [("large", "cpus:4;mem:4096"), ("small", "cpus:4;mem:1024")] {
+        let mut added = agent(id, resources(total));
+        let commands = resources("cpus:3").allocated(&role("shop"));
+        added.used.insert("rich".into(), commands);
+        cluster.tell(added);
+        let offer = cluster.one_offer();
+        assert_eq!(
+            offer.role,
+            role("lab"),
+            "on {id}, the richer team has got the turn"
+        );
+    }
+}

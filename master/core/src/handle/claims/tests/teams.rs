@@ -410,3 +410,21 @@ fn an_old_claims_new_hold_queues_behind_the_holds_that_are_there() {
     let order: Vec<_> = holds.map(|(_, hold)| &hold.earmark.framework_id).collect();
     assert_eq!(order, [&blog, &lab]);
 }
+
+/// A known failure: see tests/sim/known-failures.json.
+#[test]
+#[should_panic(expected = "it holds room beyond its share")]
+fn a_team_that_reaches_its_share_by_free_room_gives_up_that_of_its_victim() {
+    let mut shared = Shared::with_shares();
+    shared.run_batch("shop", 4);
+    shared.services = shared.framework_in("lab");
+    let first = shared.kills_for("lab", 22).remove(0);
+    shared.take_over(&first);
+    let second = shared.kills_for("lab", 3).remove(0);
+    let mut commands = (0..4).map(|number| number.to_string());
+    let finished = commands.find(|command| ![&first, &second].contains(&command));
+    shared.take_over(&finished.unwrap());
+    shared.end(&second);
+    shared.claim(&work("lab", 1), 1);
+    assert_eq!(shared.held_cpus(), 0.0, "it holds room beyond its share");
+}
