@@ -1,5 +1,7 @@
 //! The endpoints that serve a node's metrics.
 
+use std::time::SystemTime;
+
 use crate::actors::node::Node;
 use crate::http::{Help, Published, Request, Response};
 use crate::machine::metrics::Metrics;
@@ -53,5 +55,6 @@ fn snapshot(metrics: &Metrics, request: &Request) -> Response {
     {
         return Response::text(400, format!("Invalid timeout '{timeout}': {error}.\n"));
     }
-    Response::json(&metrics.snapshot())
+    // Clients compare metrics of remaining times with `Date`. The server's cached one may be from before a clock step.
+    Response::json(&metrics.snapshot()).with("Date", httpdate::fmt_http_date(SystemTime::now()))
 }

@@ -93,15 +93,11 @@ fn await_finding(machine: &Machine, pattern: &str) -> String {
 }
 
 /// Like [`await_finding`], for a report in which no healthy agent has yet to return to a new master.
-///
-/// Just after a step of its clock, a daemon may send a cached `Date`, beside a certificate that has expired by the new
-/// time. Such a report is not settled either.
 fn await_settled_finding(machine: &Machine, pattern: &str, faulty: &[u8]) -> String {
     let healthy = (1..=AGENT).filter(|it| !faulty.contains(it));
     let digits = String::from_iter(healthy.map(|it| it.to_string()));
     machine.wait_until(&format!(
         "mesos doctor > report 2>&1 || true; ! grep '0\\.[{digits}]) (not back since master failover' report && \
-         {{ ! ending=$(grep -oP 'Near their end: \\K\\S+ \\S+' report) || grep -q \"Different from most others.*$ending\" report; }} && \
          grep -EA1 '^(WARN|FAIL).*{pattern}' report"
     ))
 }
