@@ -9,7 +9,6 @@
 pub mod connection;
 mod ending;
 pub mod executor_driver;
-mod former_paths;
 pub mod framework;
 #[cfg(feature = "tls")]
 mod identity;
@@ -22,6 +21,4 @@ pub mod state;
 pub mod workers;
 
 pub use bytes::Bytes;
-#[doc(hidden)]
-pub use former_paths::*;
 pub use {messages, model, runtime};

@@ -200,10 +200,28 @@ impl Checkpoints for FileCheckpoints {
                 path: file.path.clone(),
                 problem,
             })?;
-        let resources = file.resources.read().map_err(|error| CheckpointError {
+        let unusable = |error| CheckpointError {
             path: file.resources.folder.clone(),
             problem: Problem::Resources(error),
-        })?;
+        };
+        let mut resources = file.resources.read().map_err(unusable)?;
+        if let Some(Record::Agent(agent)) = records.get_mut(&Key::Agent)
+            && !agent.reservations.is_empty()
+        {
+            // Older versions had the reservations in the agent's own record. They move once, file first.
+            let former = std::mem::take(&mut agent.reservations);
+            if resources.resources.is_empty() {
+                resources.resources = former;
+                file.resources.write(&resources).map_err(unusable)?;
+            }
+            let changes = [(Key::Agent, Some(Record::Agent(agent.clone())))].into();
+            (file.with_database(|database| Ok(save(database, &changes)?))).map_err(|problem| {
+                CheckpointError {
+                    path: file.path.clone(),
+                    problem,
+                }
+            })?;
+        }
         if resources != ResourcesRecord::default() {
             records.insert(Key::Resources, Record::Resources(Box::new(resources)));
         }
@@ -408,6 +426,35 @@ mod tests {
         }
         let checkpoints = FileCheckpoints::open(work.path()).unwrap();
         assert_eq!(checkpoints.read().unwrap(), [(Key::Agent, record())].into());
+    }
+
+    #[tokio::test]
+    async fn the_reservations_of_an_older_version_move_to_their_own_file() {
+        let work = tempfile::tempdir().unwrap();
+        let reserved = model::Resources::parse("cpus(web):1", &model::Role::any())
+            .unwrap()
+            .to_proto();
+        let mut former = record();
+        if let Record::Agent(agent) = &mut former {
+            agent.reservations.clone_from(&reserved);
+        }
+        let checkpoints = FileCheckpoints::open(work.path()).unwrap();
+        checkpoints
+            .write([(Key::Agent, Some(former))].into())
+            .await
+            .unwrap();
+        let resources = ResourcesRecord {
+            resources: reserved,
+            ..ResourcesRecord::default()
+        };
+        let expected = [
+            (Key::Agent, record()),
+            (Key::Resources, Record::Resources(resources.into())),
+        ]
+        .into();
+        for _ in 0..2 {
+            assert_eq!(checkpoints.read().unwrap(), expected);
+        }
     }
 
     #[test]

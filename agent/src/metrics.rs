@@ -75,8 +75,6 @@ pub(crate) fn publish(
                 "containerizer/fetcher/task_fetches_failed",
                 counters.fetches_failed,
             ),
-            // Executors are no longer copied from a template. Dashboards may still ask for this.
-            ("containerizer/mesos/template_failures", 0),
         ];
         views::metrics(&published.load(), clock.world().wall_time().into())
             .into_iter()

@@ -3,11 +3,11 @@
 use std::error::Error;
 
 use client::cluster::{Cluster, ClusterError};
+use extensions::machine_names;
 use master_core::views::{Absence, MissingAgent};
 use messages::v1::master::response::get_agents::Agent;
 use model::agent_name::{self, AgentNames, SeveralAgents};
 use serde::Deserialize;
-use task_names::machine;
 
 use crate::suggest::did_you_mean;
 
@@ -24,17 +24,17 @@ pub(crate) fn ip_of(agent: &Agent) -> Option<&str> {
 
 /// Returns the name of an agent's machine, if it has one.
 pub(crate) fn machine_name(agent: &Agent) -> Option<&str> {
-    machine::name(&agent.agent_info.attributes)
+    machine_names::name(&agent.agent_info.attributes)
 }
 
 /// Returns an agent's host for a list or a message, with the name of its machine.
 pub(crate) fn label(agent: &Agent) -> String {
-    machine::label(machine_name(agent), &agent.agent_info.hostname)
+    machine_names::label(machine_name(agent), &agent.agent_info.hostname)
 }
 
 /// Does the same as [`label`] for a missing agent.
 pub(crate) fn label_of_missing(agent: &MissingAgent) -> String {
-    machine::label(agent.name.as_deref(), name_of(agent))
+    machine_names::label(agent.name.as_deref(), name_of(agent))
 }
 
 /// Returns the names of a registered agent: with its host name, and with the name of its machine.

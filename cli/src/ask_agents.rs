@@ -6,10 +6,10 @@ use std::time::Duration;
 use client::agent_client::AgentClient;
 use client::cluster::{Cluster, ClusterError};
 use client::http_client::Authorization;
+pub(crate) use client::scheduler::master_flags;
 use futures_util::{StreamExt as _, stream};
 use messages::v1::master::response::get_agents::Agent;
 use messages::v1::{Task, agent, master};
-pub(crate) use scheduler_client::master_flags;
 use tokio::time::sleep;
 
 /// Maximum number of open connections. Shells usually allow 1,024 open files.

@@ -2,18 +2,14 @@
 
 use std::time::Duration;
 
-const FIRST_DELAY: Duration = Duration::from_millis(100);
-const MAX_DELAY: Duration = Duration::from_secs(5);
+use backon::{BackoffBuilder as _, ExponentialBackoff, ExponentialBuilder};
 
-#[derive(Default)]
-pub(crate) struct Backoff {
-    delay: Duration,
-}
-
-impl Backoff {
-    /// Returns a delay that is a quarter longer than the last one.
-    pub(crate) fn next_delay(&mut self) -> Duration {
-        self.delay = (self.delay + self.delay / 4).clamp(FIRST_DELAY, MAX_DELAY);
-        self.delay
-    }
+/// Returns the endless series of delays.
+pub(crate) fn poll_delays() -> ExponentialBackoff {
+    ExponentialBuilder::new()
+        .with_min_delay(Duration::from_millis(100))
+        .with_max_delay(Duration::from_secs(5))
+        .with_factor(1.25)
+        .without_max_times()
+        .build()
 }

@@ -130,12 +130,6 @@ enum Command {
     Quota(quota::Quota),
     /// Lists reservations, reserves an agent's resources for a role, or releases them.
     Reservations(reserve::Reservations),
-    /// The former name of `reservations add`.
-    #[command(hide = true)]
-    Reserve(reserve::Reserve),
-    /// The former name of `reservations remove`.
-    #[command(hide = true)]
-    Unreserve(reserve::Unreserve),
     /// Lists, creates, resizes, copies, moves or destroys persistent volumes.
     Volumes(volumes::Volumes),
     /// Empties an agent: moves its services, and kills its other tasks.
@@ -339,8 +333,6 @@ async fn run(master: &str, mut command: Command) -> Result<(), Box<dyn Error>> {
         Command::Roles(command) => command.run(&cluster).await,
         Command::Quota(command) => command.run(&cluster).await,
         Command::Reservations(command) => command.run(&cluster).await,
-        Command::Reserve(command) => command.run(&cluster).await,
-        Command::Unreserve(command) => command.run(&cluster).await,
         Command::Volumes(command) => command.run(&cluster).await,
         Command::Drain(command) => command.run(&cluster).await,
         Command::Deactivate(agent) => drain::deactivate(&cluster, &agent).await,

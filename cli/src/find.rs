@@ -5,11 +5,11 @@ use std::fmt::Write as _;
 
 use clap::Args;
 use client::cluster::Cluster;
+use extensions::task_names::{TaskName, shown};
 use messages::v1::master::response::get_frameworks::Framework;
 use messages::v1::master::response::{GetFrameworks, GetTasks};
 use messages::v1::{FrameworkId, Task};
 use model::task_state::TaskStateExt as _;
-use task_names::{TaskName, shown};
 
 use crate::ask_agents;
 use crate::batches::results;

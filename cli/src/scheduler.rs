@@ -8,7 +8,7 @@ pub(crate) mod recorded;
 pub(crate) mod survey;
 pub(crate) mod teams;
 pub(crate) mod volumes;
+mod workloads;
 
-pub(crate) use scheduler_client::{
-    CHOICE, Scheduler, SchedulerError, Selection, Workloads, id, named_address,
-};
+pub(crate) use client::scheduler::{CHOICE, Scheduler, SchedulerError, id, named_address};
+pub(crate) use workloads::{Selection, Workloads};

@@ -6,7 +6,7 @@ use std::os::unix::ffi::OsStrExt as _;
 
 use messages::v1::{CommandInfo, Environment, TaskInfo};
 use model::secrets::{self, UnresolvedSecret};
-use task_process::library_path;
+use task::library_path;
 use thiserror::Error;
 
 /// Shell for commands that need one. An absolute path, so that it doesn't depend on the command's

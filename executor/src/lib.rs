@@ -4,7 +4,7 @@
 //!
 //! [`core`] makes the decisions about a task and [`group`] those about several, without side effects. [`actor`]
 //! connects them to the agent and to a [`machine`], the interface to the place where a task runs. [`processes`],
-//! the crate `docker-executor` and, for the tasks of a group, `nested` implement it.
+//! the crate `executor-docker` and, for the tasks of a group, `nested` implement it.
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 

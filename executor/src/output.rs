@@ -1,4 +1,4 @@
-//! Copies the output of a task to its log files. [`task_process::output`] explains why it doesn't write to them itself.
+//! Copies the output of a task to its log files. [`task::output`] explains why it doesn't write to them itself.
 //!
 //! Any user can open `/dev/stdout` and `/dev/stderr`. `/proc/1/fd/1` opens only for the user with which the task starts.
 //! If the agent authenticates executors, a task outside of a group also needs the capability `SYS_PTRACE` for that.
@@ -10,7 +10,7 @@ use std::{env, io, panic};
 
 use rustix::process::{Signal, getpid};
 use rustix::stdio::{dup2_stderr, dup2_stdout, stderr, stdout};
-use task_process::output::{Log, log_pipe};
+use task::output::{Log, log_pipe};
 use tokio::net::unix::pipe::Receiver;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::Notify;

@@ -153,9 +153,6 @@ pub async fn start(
     let node = chassis.node.clone();
     let admits_any_framework =
         options.common.authentication.is_open(Access::Client) && !options.logins.frameworks;
-    // The former name of `daemon/open_to_all`.
-    let open_to_all = node.metrics().gauge("master/open_to_all");
-    open_to_all.set(f64::from(u8::from(chassis.is_open)));
 
     let info = master_info(&options, &node);
     info!(

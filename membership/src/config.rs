@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use client::settings::{MASTER_PORT, masters};
-use daemon::host_secret::{hash, hex};
+use daemon::host_secret::hash;
 use extensions::networks::probe;
 use serde_json::json;
 
@@ -199,7 +199,7 @@ pub fn addresses(machine: &Machine) -> Vec<File> {
 pub fn state_marker(machine: &Machine) -> File {
     File::public(
         format!("{WORK_DIR}/cluster"),
-        hex(&fingerprint(&machine.authority)),
+        hex::encode(fingerprint(&machine.authority)),
     )
 }
 

@@ -66,7 +66,6 @@
 mod start;
 
 mod actors;
-mod former_paths;
 #[cfg(feature = "http")]
 pub mod http;
 mod machine;
@@ -91,8 +90,6 @@ pub use actors::refusal::{Refusal, Refused};
 pub use actors::reply::Reply;
 pub use actors::request::{AskError, Request};
 pub use actors::supervisor::{Restarts, Supervised};
-#[doc(hidden)]
-pub use former_paths::*;
 pub use machine::limits::{self, Limits};
 pub use machine::socket::Socket;
 pub use machine::world::World;
@@ -105,6 +102,6 @@ pub use runtime_core::{
     MessageVisitor, ParsePidError, Pid, Serde, Time, local_message, message, message_set, recordio,
     units,
 };
-pub use start::{NodeConfig, NodeError, Start};
+pub use start::{NodeConfig, NodeError};
 pub use tokio::time::Instant;
 pub use uuid::Uuid;

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use client::http_client::{Endpoint, fetch};
 use daemon::flags::Loaded;
-use daemon_log::{Contents as _, LogError, export, restore};
+use journal::{Contents as _, LogError, export, restore};
 use messages::v1::MasterInfo;
 use redb::{Database, ReadableDatabase as _, ReadableTable as _, TableDefinition};
 use runtime::{Limits, World};

@@ -1,6 +1,6 @@
 //! Formats numbers and times for people.
 
-use time::OffsetDateTime;
+use jiff::Timestamp;
 
 /// Formats a number with up to three decimals: `7.9`, `8`, `0.125`.
 pub fn amount(value: f64) -> String {
@@ -57,13 +57,8 @@ pub fn percent(fraction: f64) -> String {
 
 /// Formats seconds since 1970: `2030-01-31 22:00 UTC`.
 pub fn utc(seconds: f64) -> String {
-    match OffsetDateTime::from_unix_timestamp(seconds as i64) {
-        Ok(time) => format!(
-            "{} {:02}:{:02} UTC",
-            time.date(),
-            time.hour(),
-            time.minute()
-        ),
+    match Timestamp::from_second(seconds as i64) {
+        Ok(time) => time.strftime("%F %R UTC").to_string(),
         Err(_) => format!("{seconds} s after 1970"),
     }
 }

@@ -6,7 +6,6 @@ mod agents;
 mod cell;
 pub mod facts;
 pub mod format;
-mod former_paths;
 mod frameworks;
 mod graphs;
 pub mod links;
@@ -22,8 +21,6 @@ mod viewer;
 
 pub use agents::{ListedAgent, agent_table};
 pub use cell::{Button, Cell};
-#[doc(hidden)]
-pub use former_paths::{AgentPage, FrameworkPage, Overview, TaskPage, TaskRow, render_overview};
 pub use frameworks::{
     BatchView, FrameworkRow, ListedFramework, framework_table, is_scheduler, scheduler_table,
 };

@@ -3,7 +3,7 @@
 use std::ops::Deref;
 
 use askama::Template;
-use task_names::TaskName;
+use extensions::task_names::TaskName;
 
 use crate::links::workload_path;
 use crate::pages::since;

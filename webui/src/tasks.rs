@@ -2,10 +2,10 @@
 
 use std::borrow::Cow;
 
+use extensions::task_names::TaskName;
 use messages::v1::{TaskState, TaskStatus};
 use model::task_reason;
 use model::usage::{Amounts, Sample};
-use task_names::TaskName;
 
 use crate::cell::Cell;
 use crate::format::{bytes, cpus, percent};

@@ -66,8 +66,6 @@ pub use errors::{RunError, ServeError, SettingsError};
 #[doc(hidden)]
 pub use inbox::Inbox;
 pub use inbox::Receive;
-#[doc(hidden)]
-pub use needs::command_task;
 pub use needs::{NEEDS_LABEL, Needs, NeedsError, needs_labels};
 pub use runner::{Runner, Stopper, run, run_async};
 pub use scheduler::{Driver, Scheduler};

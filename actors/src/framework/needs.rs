@@ -2,12 +2,10 @@
 
 use std::str::FromStr;
 
-use messages::v1::{CommandInfo, Label, Labels, TaskId, TaskInfo};
+use messages::v1::{Label, Labels};
 use model::resources::advice;
 use model::{Resources, Role};
 use thiserror::Error;
-
-use crate::scheduler_driver::Room;
 
 /// The resources of a task, parsed from a text such as `cpus:0.1;mem:32`.
 ///
@@ -53,33 +51,6 @@ impl Needs {
     pub fn resources(&self) -> &Resources {
         &self.0
     }
-
-    /// The older form of `TaskSpec::new(needs).command(command).place(id, room)`.
-    #[doc(hidden)]
-    pub fn command_task(&self, id: &str, command: &str, room: &mut Room) -> Option<TaskInfo> {
-        Some(TaskInfo {
-            name: id.to_owned(),
-            task_id: TaskId {
-                value: id.to_owned(),
-            },
-            agent_id: room.agent_id().clone(),
-            resources: room.take(&self.0)?,
-            command: Some(CommandInfo {
-                value: Some(command.to_owned()),
-                ..CommandInfo::default()
-            }),
-            ..TaskInfo::default()
-        })
-    }
-}
-
-/// Does the same as [`Needs::command_task`] for a text of resources. It also returns `None` if the
-/// text is invalid.
-#[doc(hidden)]
-pub fn command_task(id: &str, command: &str, resources: &str, room: &mut Room) -> Option<TaskInfo> {
-    let needs = Resources::parse(resources, &Role::any());
-    let needs = needs.inspect_err(|error| tracing::error!("'{resources}': {error}"));
-    Needs(needs.ok()?).command_task(id, command, room)
 }
 
 /// Label of a framework with the resources that it needs, which `mesos why` compares with the agents.
@@ -101,6 +72,7 @@ mod tests {
     use messages::v1::Offer;
 
     use super::*;
+    use crate::framework::Room;
 
     #[test]
     fn a_typo_is_an_error() {
@@ -123,7 +95,7 @@ mod tests {
             ..Offer::default()
         };
         let mut room = Room::of(&offer, &Role::any());
-        assert!(needs.command_task("1", "true", &mut room).is_some());
-        assert!(needs.command_task("2", "true", &mut room).is_none());
+        assert!(room.take(needs.resources()).is_some());
+        assert!(room.take(needs.resources()).is_none());
     }
 }

@@ -23,15 +23,6 @@ impl Claimer {
         self.report = ClaimReport::default();
     }
 
-    /// Returns the claims as JSON, without the fields that the master may not know.
-    fn encode(&self) -> Vec<u8> {
-        let mut claims = self.claims.clone();
-        if !self.report.backfills {
-            (claims.claims.values_mut()).for_each(|it| it.max_seconds = None);
-        }
-        serde_json::to_vec(&claims).unwrap_or_default()
-    }
-
     pub(super) fn record_refusal(&mut self, call: CallId) {
         self.is_unsent |= self.unanswered.take_if(|it| *it == call).is_some();
     }
@@ -49,7 +40,6 @@ impl Claimer {
         {
             warn!(error, "the master refuses claims");
         }
-        self.report.backfills = report.backfills;
         (std::mem::replace(&mut self.report, report) != self.report).then(|| self.report.clone())
     }
 }
@@ -87,7 +77,9 @@ impl SchedulerDriver {
         let message = Some(call::Message {
             agent_id: AgentId::from(ADDRESS).to_proto(),
             executor_id: ExecutorId::from(ADDRESS).to_proto(),
-            data: self.claimer.encode().into(),
+            data: serde_json::to_vec(&self.claimer.claims)
+                .unwrap_or_default()
+                .into(),
         });
         let call = Call {
             r#type: Some(call::Type::Message.into()),

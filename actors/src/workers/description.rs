@@ -17,7 +17,6 @@ const DEFAULT_RETRIES: u32 = 3;
 pub struct Workers {
     pub(super) count: usize,
     pub(super) task: TaskSpec,
-    pub(super) claims_room: bool,
     pub(super) timeout: Option<Duration>,
     pub(super) retries: u32,
 }
@@ -44,16 +43,9 @@ impl Workers {
             count,
             // An image may have another working folder.
             task: task.for_worker(&format!("exec \"$MESOS_SANDBOX/{PROGRAM}\"")),
-            claims_room: true,
             timeout: None,
             retries: DEFAULT_RETRIES,
         }
-    }
-
-    /// Takes only room that is free, and claims none.
-    pub fn without_claims(mut self) -> Self {
-        self.claims_room = false;
-        self
     }
 
     /// Replaces a worker that needs longer than this for one input of a map, or for the messages that wait for its

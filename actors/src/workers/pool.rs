@@ -158,7 +158,7 @@ impl Pool {
     /// Claims room for the lacking workers. Otherwise a batch would refill each gap before a worker fits.
     fn claim(&self, driver: &mut Driver<'_>) {
         let mut claims = Claims::default();
-        if self.workers.claims_room && self.lacking() > 0 {
+        if self.lacking() > 0 {
             let mut claim = self.workers.task.claim(self.role.clone());
             claim.count =
                 u32::try_from(self.lacking()).map_or(MAX_CLAIMED, |it| it.min(MAX_CLAIMED));

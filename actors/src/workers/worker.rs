@@ -99,12 +99,6 @@ impl Worker {
         Self::join_as(node, framework, task).await.map(Some)
     }
 
-    /// The older form of [`join_as`](Self::join_as). The framework can't tell which task this worker is.
-    #[doc(hidden)]
-    pub async fn join_on(node: Node, framework: Pid) -> Result<Self, WorkerError> {
-        Self::join_as(node, framework, None).await
-    }
-
     /// Does the work of [`join`](Self::join) on a given node, for the simulator.
     #[doc(hidden)]
     pub async fn join_as(

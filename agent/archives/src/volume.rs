@@ -14,8 +14,8 @@ use std::os::fd::AsFd as _;
 use std::path::Path;
 use std::process::ExitCode;
 
+use extensions::transfers::Order;
 use serde::Serialize;
-use transfers::Order;
 
 pub use self::envelope::{is_export, verify};
 pub use self::pack::{measure, pack, pack_ownerless};

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 pub use agent_processes::programs::DEFAULT_PATH;
 use messages::v1::CommandInfo;
 use model::secrets::{self, UnresolvedSecret};
-use task_process::library_path;
+use task::library_path;
 
 /// The reason why a command can't be run.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

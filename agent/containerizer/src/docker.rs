@@ -11,12 +11,12 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use engine::models::{ContainerStatsResponse, ContainerSummary, ContainerSummaryStateEnum};
-use engine::query_parameters::{
+use docker::models::{ContainerStatsResponse, ContainerSummary, ContainerSummaryStateEnum};
+use docker::query_parameters::{
     KillContainerOptionsBuilder, ListContainersOptionsBuilder, RemoveContainerOptionsBuilder,
     StatsOptionsBuilder,
 };
-use engine::{AGENT_LABEL, Docker, EXECUTOR_LABEL, container_id, container_name};
+use docker::{AGENT_LABEL, Docker, EXECUTOR_LABEL, container_id, container_name};
 use extensions::images::{FilesId, Outcome, Resolve};
 use futures_util::StreamExt as _;
 use messages::v1::{self, ResourceStatistics, container_info};
@@ -126,7 +126,7 @@ impl DockerContainerizer {
     }
 
     async fn connect(&self) -> Result<Docker, String> {
-        let connected = engine::connect(&self.options.socket).await;
+        let connected = docker::connect(&self.options.socket).await;
         connected.map_err(|error| error.to_string())
     }
 
@@ -168,7 +168,7 @@ impl DockerContainerizer {
             .all(true)
             .filters(&filters);
         let found = client.list_containers(Some(options.build())).await;
-        let found = found.map_err(|error| engine::explain(&error))?;
+        let found = found.map_err(|error| docker::explain(&error))?;
         let mut names = BTreeSet::new();
         for container in &found {
             let Some(name) = name(container) else {
@@ -201,7 +201,7 @@ impl DockerContainerizer {
         let updating = async {
             let client = self.connect().await?;
             let found = client.inspect_container(&name, None).await;
-            let found = found.map_err(|error| engine::explain(&error))?;
+            let found = found.map_err(|error| docker::explain(&error))?;
             let labels = found.config.and_then(|config| config.labels);
             let is_own = labels.is_some_and(|labels| labels.contains_key(EXECUTOR_LABEL));
             // The latest ones, because updates can overtake each other.
@@ -212,7 +212,7 @@ impl DockerContainerizer {
             let present = found.host_config.unwrap_or_default();
             let update = limits::update(&present, &resources, self.options.limits_cpus);
             let updated = client.update_container(&name, update).await;
-            updated.map_err(|error| engine::explain(&error))
+            updated.map_err(|error| docker::explain(&error))
         };
         if let Ok(Err(error)) = timeout(KILL_TIMEOUT, updating).await {
             warn!(container = %id, error, "cannot change the limits of a Docker container");
@@ -249,7 +249,7 @@ fn is_alive(container: &ContainerSummary) -> bool {
     matches!(container.state, Some(RUNNING | RESTARTING | PAUSED))
 }
 
-async fn set_memory(client: &Docker, id: &ContainerId, bytes: u64) -> Result<(), engine::Error> {
+async fn set_memory(client: &Docker, id: &ContainerId, bytes: u64) -> Result<(), docker::Error> {
     let name = container_name(id.as_str());
     let present = client.inspect_container(&name, None).await?.host_config;
     let update = limits::set_memory(&present.unwrap_or_default(), bytes);
@@ -272,13 +272,13 @@ async fn remove(client: &Docker, name: &str) -> Result<(), String> {
 }
 
 /// Accepts that there is no such container, that it doesn't run, or that it is already being removed.
-fn ignore_missing(result: Result<(), engine::Error>) -> Result<(), String> {
+fn ignore_missing(result: Result<(), docker::Error>) -> Result<(), String> {
     match result {
-        Err(engine::Error::DockerResponseServerError {
+        Err(docker::Error::DockerResponseServerError {
             status_code: 404 | 409,
             ..
         }) => Ok(()),
-        result => result.map_err(|error| engine::explain(&error)),
+        result => result.map_err(|error| docker::explain(&error)),
     }
 }
 
@@ -436,7 +436,7 @@ impl Containerizer for DockerContainerizer {
         Box::pin(async move {
             let client = containerizer.connect().await?;
             let set = set_memory(&client, &container, bytes).await;
-            set.map_err(|error| engine::explain(&error))?;
+            set.map_err(|error| docker::explain(&error))?;
             containerizer.mesos.limit_memory(&container, bytes).await
         })
     }

@@ -3,11 +3,11 @@
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 
-use engine::container::LogOutput;
-use engine::exec::{StartExecOptions, StartExecResults};
-use engine::models::ExecConfig;
-use engine::query_parameters::ResizeExecOptionsBuilder;
-use engine::{Docker, Error, explain};
+use docker::container::LogOutput;
+use docker::exec::{StartExecOptions, StartExecResults};
+use docker::models::ExecConfig;
+use docker::query_parameters::ResizeExecOptionsBuilder;
+use docker::{Docker, Error, explain};
 use futures_util::StreamExt as _;
 use messages::v1::CommandInfo;
 use rustix::process::{Pid, Signal, kill_process};
@@ -47,7 +47,7 @@ impl DockerSession {
             attach_stdin: Some(true),
             tty: Some(terminal.is_some()),
             user: extensions::session::user(&command).map(str::to_owned),
-            ..engine::exec_config(&command).map_err(|error| error.to_string())?
+            ..docker::exec_config(&command).map_err(|error| error.to_string())?
         };
         let created = client.create_exec(container, config).await;
         let exec = created.map_err(explained)?.id;

@@ -13,7 +13,7 @@ use rustix::fs::{
 use rustix::io::Errno;
 use rustix::process::{Gid, Uid};
 use serde::{Deserialize, Serialize};
-use task_process::times::{LogLock, Note, Stream, TIMES_FILE, now_micros};
+use task::times::{LogLock, Note, Stream, TIMES_FILE, now_micros};
 
 pub use logrotate::{Logrotate, ParameterError};
 

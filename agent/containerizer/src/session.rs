@@ -10,7 +10,7 @@ use launch::{Input, LaunchInfo};
 use rustix::fs::{Mode, OFlags, fstatfs, open, openat};
 use rustix::pty::{OpenptFlags, ioctl_tiocgptpeer, openpt, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};
-use task_process::output::pipe;
+use task::output::pipe;
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::sync::mpsc;

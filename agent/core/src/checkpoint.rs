@@ -78,7 +78,7 @@ pub struct AgentRecord {
     pub id: AgentId,
     /// The agent's description, as it was configured.
     pub info: Arc<v1::AgentInfo>,
-    /// Dynamic reservations in the records of older versions. They are now in [`ResourcesRecord`].
+    /// Dynamic reservations in the records of older versions. The store moves them to [`ResourcesRecord`].
     pub reservations: Vec<v1::Resource>,
     /// The circumstances of its containers. Empty in the records of older versions.
     #[serde(default)]
@@ -150,9 +150,6 @@ pub struct ExecutorRecord {
     pub user: Option<String>,
     /// Whether the agent generated the executor for a command task.
     pub generated: bool,
-    /// `false` in the records of versions whose default executor runs tasks as its own processes.
-    #[serde(default)]
-    pub nests_tasks: bool,
     /// Whether the executor was sent a task.
     pub ever_sent_task: bool,
     /// Whether the executor was told to shut down.
@@ -344,7 +341,6 @@ fn executor_record(executor: &Executor) -> ExecutorRecord {
         directory: executor.directory.clone(),
         user: executor.user.clone(),
         generated: executor.generated,
-        nests_tasks: executor.nests_tasks,
         ever_sent_task: executor.ever_sent_task,
         is_terminating: executor.phase == ExecutorPhase::Terminating,
         driver,

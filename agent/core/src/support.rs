@@ -39,12 +39,6 @@ impl Unsupported {
     }
 }
 
-/// Accepts every container: the fields that this once refused are now [ignored](remove_ignored).
-#[doc(hidden)]
-pub fn check_container(_: &v1::ContainerInfo) -> Result<(), Unsupported> {
-    Ok(())
-}
-
 fn refuse(field: &'static str, reason: impl Display) -> Result<(), Unsupported> {
     Err(Unsupported {
         field,

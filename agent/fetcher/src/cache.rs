@@ -37,7 +37,7 @@ impl Cache {
         fetch: impl FnOnce(&mut dyn Write) -> Result<(), E>,
     ) -> Result<Option<File>, E> {
         let folder = PathBuf::from(format!("/proc/self/fd/{}", self.folder.as_raw_fd()));
-        let key = hex(digest(&SHA256, uri.as_bytes()).as_ref());
+        let key = hex::encode(digest(&SHA256, uri.as_bytes()).as_ref());
         let mut options = File::options();
         let options = options.read(true).write(true).create(true).truncate(false);
         // URIs share a few locks, which stay forever.
@@ -140,14 +140,10 @@ fn checksum(file: &mut File) -> io::Result<String> {
     let (mut context, mut buffer) = (Context::new(&SHA256), vec![0; 1 << 16]);
     loop {
         match file.read(&mut buffer)? {
-            0 => return Ok(hex(context.finish().as_ref())),
+            0 => return Ok(hex::encode(context.finish().as_ref())),
             length => context.update(buffer.get(..length).unwrap_or_default()),
         }
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[cfg(test)]

@@ -22,10 +22,6 @@ mod upload;
 mod uri;
 mod user;
 
-#[doc(hidden)]
-pub use archives::volume::{
-    measure as measure_folder, pack as pack_folder, verify as verify_archive,
-};
 pub use fetch::{FetchError, run};
 #[doc(hidden)]
 pub use image::fuzzing;

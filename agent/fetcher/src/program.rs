@@ -28,7 +28,7 @@ pub fn main() -> ExitCode {
             return ExitCode::SUCCESS;
         }
         Some(images::protocol::ARGUMENT) => return crate::image::main(),
-        Some(transfers::FETCHER_ARGUMENT) => return archives::volume::main(),
+        Some(extensions::transfers::FETCHER_ARGUMENT) => return archives::volume::main(),
         Some("--wait") => {
             // The agent finds the programs that this one starts by their session, or by their cgroups.
             let _ = rustix::process::setsid();

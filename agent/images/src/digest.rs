@@ -79,7 +79,7 @@ impl Hasher {
     /// Returns the digest of all bytes so far.
     pub fn digest(&self) -> Digest {
         let hash = self.0.clone().finalize();
-        Digest(hash.iter().map(|byte| format!("{byte:02x}")).collect())
+        Digest(hex::encode(hash))
     }
 }
 

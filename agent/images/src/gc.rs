@@ -49,8 +49,7 @@ impl FromStr for GcConfig {
 
     /// Parses the JSON of Apache Mesos' message `ImageGcConfig`.
     fn from_str(text: &str) -> Result<Self, InvalidInput> {
-        let json =
-            serde_json::from_str::<serde_json::Map<_, _>>(text.trim_start_matches('\u{feff}'));
+        let json = serde_json::from_str::<serde_json::Map<_, _>>(text);
         let json =
             json.map_err(|error| InvalidInput(format!("expected a JSON object: {error}")))?;
         let keys = [HEADROOM_KEY, INTERVAL_KEY, EXCLUDED_KEY];

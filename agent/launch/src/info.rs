@@ -22,20 +22,15 @@ pub struct LaunchInfo {
     pub arguments: Vec<String>,
     /// The complete environment.
     pub environment: Vec<(String, String)>,
-    /// Control files of cgroups. The helper enters each cgroup by writing `0` to its file. Missing if an
-    /// older agent starts this helper during an upgrade.
-    #[serde(default)]
+    /// Control files of cgroups. The helper enters each cgroup by writing `0` to its file.
     pub cgroups: Vec<PathBuf>,
     /// A process whose namespaces the command enters. `None` for those of the agent.
     pub joins: Option<i32>,
     /// Start time of that process in clock ticks since boot, since another one may have got its ID by now.
-    /// Missing if an older agent starts this helper.
-    #[serde(default)]
     pub joined_start: Option<u64>,
     /// Namespaces that the container doesn't share with the agent.
     pub namespaces: Namespaces,
-    /// Whether the command sees its own cgroup as the topmost one. Missing if an older agent starts this helper.
-    #[serde(default)]
+    /// Whether the command sees its own cgroup as the topmost one.
     pub cgroup_namespace: bool,
     /// The command's standard input.
     pub input: Input,
@@ -288,15 +283,6 @@ pub struct Capabilities {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn volumes_and_namespaces_of_an_older_agent_are_understood() {
-        let text = r#"{"source": "/data", "target": "data", "read_only": false}"#;
-        let volume: Volume = serde_json::from_str(text).unwrap();
-        assert_eq!(volume, Volume::of_host("/data".into(), "data".into()));
-        let namespaces: Namespaces = serde_json::from_str(r#"{"pid": true, "ipc": true}"#).unwrap();
-        assert_eq!(namespaces.shm_bytes, None);
-    }
 
     #[test]
     fn a_secret_is_not_printed() {

@@ -3,7 +3,7 @@
 //! The agent may be down when the command ends, so the supervisor writes the exit status to a file. It also is the
 //! first process of a new PID namespace, in which the command would ignore SIGTERM, and it ends the command when the
 //! parent container has ended without an agent. And it copies the command's output to the logs, for the reasons in
-//! [`task_process::output`].
+//! [`task::output`].
 
 use std::fs::File;
 use std::io;
@@ -22,7 +22,7 @@ use rustix::process::{
 };
 use rustix::stdio::{dup2_stderr, dup2_stdout, stderr, stdout};
 use serde::{Deserialize, Serialize};
-use task_process::output::{Log, log_pipe};
+use task::output::{Log, log_pipe};
 
 use crate::info::LaunchInfo;
 use crate::path_walk::open_folder_without_links;

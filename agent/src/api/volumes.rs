@@ -3,11 +3,11 @@
 use daemon::{Authorization, refusal};
 use extensions::descriptions::ACTOR;
 use extensions::image_settings::ListedUpload;
+use extensions::transfers::{COMPARE_PATH, EXPORT_PATH, IMPORT_PATH, Sender, USAGE_PATH};
 use model::acls::{Acls, Action, Unauthorized};
 use model::teams;
 use runtime::Context;
 use runtime::http::{Access, Help, Method, Published as Endpoint, Request, Response};
-use transfers::{COMPARE_PATH, EXPORT_PATH, IMPORT_PATH, Sender, USAGE_PATH};
 
 use crate::actor::Agent;
 use crate::volume_copies::{Operation, VolumeRequest};

@@ -245,7 +245,6 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "agent_cni_rule_restore_errors_total",
         "Failed attempts to read or restore the containers' rules of iptables.",
     ),
-    Description::omitted("containerizer/mesos/template_failures"),
     Description::gauge(
         "slave/executor_directory_max_allowed_age_secs",
         "agent_sandbox_max_age_seconds",

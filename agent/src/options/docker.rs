@@ -7,7 +7,7 @@ use std::{env, path};
 use agent_core::{Config, DockerConfig};
 use containerizer::DockerOptions;
 use daemon::flags::{Flag, Flags, Secret};
-use engine::settings::{DefaultDns, ExecutorSettings};
+use docker::settings::{DefaultDns, ExecutorSettings};
 use serde_json::{Value, json};
 use tracing::warn;
 

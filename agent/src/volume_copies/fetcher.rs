@@ -6,11 +6,11 @@ use std::os::unix::net;
 use std::path::Path;
 use std::process::{Child, Command};
 
+use extensions::transfers::{FETCHER_ARGUMENT, Order};
 use futures_util::future::LocalBoxFuture;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::UnixStream;
 use tokio::task::{JoinHandle, spawn_blocking};
-use transfers::{FETCHER_ARGUMENT, Order};
 
 use super::{ArchiveStream, Packer};
 

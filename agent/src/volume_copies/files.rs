@@ -7,9 +7,9 @@ use std::{fmt, fs, io};
 use agent_core::{Config, VolumeFolder};
 use daemon::store::replace_file;
 use extensions::image_settings::{LeftFiles, ListedUpload};
+use extensions::transfers::Order;
 use futures_util::future::LocalBoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite};
-use transfers::Order;
 
 use super::fetcher::Fetcher;
 use super::install;

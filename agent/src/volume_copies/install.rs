@@ -7,12 +7,12 @@ use std::path::Path;
 
 use agent_core::{Config, reserve_bytes};
 use containerizer::remove_tree;
+use extensions::transfers::{STAGED_ROOT, STAGING_FOLDER, UNFINISHED_MARK};
 use rustix::fs::{
     Dir, Mode, OFlags, XattrFlags, fgetxattr, flistxattr, fsetxattr, openat, renameat, stat,
     statvfs,
 };
 use rustix::process::geteuid;
-use transfers::{STAGED_ROOT, STAGING_FOLDER, UNFINISHED_MARK};
 
 /// Space that an import leaves free on a disk, besides the agent's reserve. The disk may also hold the state of daemons.
 const SPARE_BYTES: u64 = 256 << 20;

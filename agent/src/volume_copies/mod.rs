@@ -16,12 +16,12 @@ use std::time::Duration;
 
 use extensions::descriptions::ACTOR;
 use extensions::image_settings::ListedUpload;
+use extensions::transfers::Sender;
 use runtime::http::{Responder, Response, Upload};
 use runtime::metrics::Gauge;
 use runtime::{Actor, Context, Declaration, Node, Placement, SpawnError, local_message};
 use tokio::sync::oneshot;
 use tracing::{info, warn};
-use transfers::Sender;
 
 use self::descriptions::Descriptions;
 pub(crate) use self::files::RealVolumeFiles;
@@ -158,7 +158,7 @@ impl VolumeCopies {
             actor.measurements -= 1;
             let is_in_use = volume.check_unused(&actor.published.load()).is_err();
             responder.answer(match usage {
-                Ok(usage) => Response::json(&transfers::Usage { is_in_use, ..usage }),
+                Ok(usage) => Response::json(&extensions::transfers::Usage { is_in_use, ..usage }),
                 Err(error) => error.response(),
             });
         });

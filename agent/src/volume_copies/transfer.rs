@@ -6,6 +6,7 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use agent_core::Snapshot;
+use extensions::transfers::{Losses, MAX_RECORD_BYTES, Order, Sender, Usage};
 use messages::v1::OperationState;
 use model::{Resource, Role};
 use runtime::http::{Responder, Response, StreamHead, StreamWriter, Upload};
@@ -14,7 +15,6 @@ use serde::de::DeserializeOwned;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
-use transfers::{Losses, MAX_RECORD_BYTES, Order, Sender, Usage};
 
 use super::{FolderChange, FolderState, Packer, VolumeFiles};
 

@@ -48,7 +48,9 @@ pub fn parse_token(argument: &str) -> Result<Token> {
         return Err("This is no token, but a value for the variable MESOS_LOGIN.".into());
     }
     Ok(match argument {
-        "-" => io::read_to_string(io::stdin().take(MAX_TOKEN_BYTES))?.parse()?,
+        "-" => daemon::text_file::read_from(io::stdin().take(MAX_TOKEN_BYTES))?
+            .verbatim()?
+            .parse()?,
         text => text.parse()?,
     })
 }

@@ -32,7 +32,7 @@ pub(crate) struct Hosted<'a> {
 
 /// Returns all batches that a scheduler shows to the user, the oldest first.
 pub(crate) async fn list(scheduler: &Scheduler<'_>) -> Result<Vec<BatchStatus>, SchedulerError> {
-    query(scheduler, "batches").await
+    scheduler.get("batches").await
 }
 
 /// Describes the uncollected results on the agents with these IDs. Returns `None` if no scheduler knows of any.
@@ -42,7 +42,7 @@ pub(crate) async fn uncollected_on(cluster: &Cluster, agents: &[String]) -> Opti
     for scheduler in schedulers.unwrap_or_default() {
         for agent in agents {
             let path = format!("batches?uncollected_on={}", encode(agent));
-            let found = query(&scheduler, &path).await.unwrap_or_default();
+            let found: Vec<BatchStatus> = scheduler.get(&path).await.unwrap_or_default();
             names.extend(found.iter().map(|it| it.name.to_string()));
         }
     }
@@ -52,17 +52,6 @@ pub(crate) async fn uncollected_on(cluster: &Cluster, agents: &[String]) -> Opti
          it is there, and `mesos trigger NAME` makes them again.",
         some_of(&Vec::from_iter(names))
     ))
-}
-
-/// Reads a list of batches. A scheduler of release 1.13 lacks the route, and has none.
-pub(super) async fn query(
-    scheduler: &Scheduler<'_>,
-    path: &str,
-) -> Result<Vec<BatchStatus>, SchedulerError> {
-    match scheduler.get(path).await {
-        Err(SchedulerError::Refused { status: 404, .. }) => Ok(Vec::new()),
-        result => result,
-    }
 }
 
 /// Removes a batch, and kills its commands. One that has just expired counts as removed.

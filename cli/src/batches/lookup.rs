@@ -11,7 +11,7 @@ use client::cluster::{Cluster, ClusterError};
 use runtime_core::percent::encode;
 use tokio::time::sleep;
 
-use super::hosted::{self, Hosted};
+use super::hosted::Hosted;
 use super::target::Target;
 use super::{is_called, several};
 use crate::outage::Outage;
@@ -126,8 +126,9 @@ impl<'a> Hosts<'a> {
                     .iter()
                     .map(|it| format!("name={}", encode(it)))
                     .collect();
-                for status in
-                    hosted::query(scheduler, &format!("batches?{}", query.join("&"))).await?
+                for status in scheduler
+                    .get::<Vec<BatchStatus>>(&format!("batches?{}", query.join("&")))
+                    .await?
                 {
                     let id = status.id.to_string();
                     for name in chunk

@@ -7,11 +7,11 @@ use std::error::Error;
 
 use client::cluster::Cluster;
 use extensions::results::Mark;
+use extensions::task_names::TaskName;
 use messages::v1::Task;
 use messages::v1::master::response::GetFrameworks;
 use scheduler_core::Name;
 use scheduler_formats::status::Status;
-use task_names::TaskName;
 
 use super::hosted::Hosted;
 use super::lookup::{Found, Hosts, is_whole};
@@ -139,7 +139,7 @@ async fn settle<'a>(
     // With the scheduler's URL, commands need no master.
     let frameworks: GetFrameworks = cluster.frameworks().await.unwrap_or_default();
     let rivals = Rivals {
-        batches: list(&frameworks, &workloads),
+        batches: list(&frameworks),
         workloads,
         tasks: others,
     };
@@ -153,7 +153,7 @@ async fn settle<'a>(
 /// The other things that a name may mean.
 struct Rivals<'t> {
     workloads: Vec<Status>,
-    /// The attached batches, and those of release 1.13.
+    /// The attached batches.
     batches: Vec<Batch>,
     /// The tasks of other frameworks.
     tasks: &'t [&'t Task],
@@ -181,7 +181,10 @@ impl Rivals<'_> {
             .batches
             .iter()
             .filter(|it| is_called(&it.name, &target.typed));
-        let mut names: Vec<_> = namesakes.filter_map(Batch::unique_name).collect();
+        let mut names: Vec<_> = namesakes
+            .filter(|batch| !batch.is_over())
+            .map(|batch| batch.framework_id().to_owned())
+            .collect();
         if names.is_empty() || is_whole(&target.batch, &target.typed) {
             return Ok(Some(target));
         }

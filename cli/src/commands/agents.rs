@@ -119,7 +119,7 @@ fn row(agent: &Agent) -> [String; 8] {
 fn reasons(missing: &[MissingAgent]) -> String {
     let rows = missing.iter().map(|agent| {
         [
-            task_names::machine::label(agent.name.as_deref(), host_of(agent)),
+            extensions::machine_names::label(agent.name.as_deref(), host_of(agent)),
             agent.state.name().to_owned(),
             duration(agent),
             agent.tasks.to_string(),
@@ -143,7 +143,9 @@ async fn explain(cluster: &Cluster, missing: &[MissingAgent]) -> Result<String, 
         write!(text, "\n{}", describe(agent))?;
         let all = tasks.tasks.iter().chain(&tasks.unreachable_tasks);
         let own = all.filter(|it| it.agent_id.value == agent.id.as_str());
-        let names: Vec<_> = own.map(|it| task_names::shown(it).into_owned()).collect();
+        let names: Vec<_> = own
+            .map(|it| extensions::task_names::shown(it).into_owned())
+            .collect();
         if !names.is_empty() {
             write!(text, " Its tasks: {}", some_of(&names))?;
         }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::Args;
 use daemon::flags::{ZkUrl, ZkUrlError};
 use daemon::store::replace_file;
-use daemon_log::{Contents, Subject, export, restore};
+use journal::{Contents, Subject, export, restore};
 use serde_json::{Map, Value};
 use webui::format::ago;
 
@@ -66,7 +66,9 @@ pub(crate) struct Restore {
 /// Parses a URL, or reads it from a file if it is `file://PATH`.
 fn parse_url(text: &str) -> Result<ZkUrl, String> {
     let text = match text.strip_prefix("file://") {
-        Some(path) => std::fs::read_to_string(path).map_err(|error| error.to_string())?,
+        Some(path) => (daemon::text_file::read(path.as_ref()))
+            .and_then(|file| Ok(file.verbatim()?.to_owned()))
+            .map_err(|error| error.to_string())?,
         None => text.to_owned(),
     };
     text.parse().map_err(|error: ZkUrlError| error.to_string())

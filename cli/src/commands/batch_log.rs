@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use frameworks::batch_log::{self, Record};
 use messages::v1::Task;
+use scheduler_batch::batch_log::{self, Record};
 
 /// Returns the result and the last task of the command with this name or number.
 pub(super) fn find(log: &Path, name: &str) -> Result<(Record, Task), String> {

@@ -8,10 +8,8 @@ use clap::{Arg, ArgAction, Command};
 use clap_complete::Shell;
 use client::cluster::Cluster;
 use daemon::flags::{Flag, Kind};
-use frameworks::Plan as _;
-use frameworks::commands::Commands;
+use extensions::machine_names;
 use scheduler_formats::status::Status;
-use task_names::machine;
 use tokio::time::timeout;
 
 use super::help::PROGRAMS;
@@ -58,7 +56,7 @@ complete -c mesos -n 'not __fish_mesos_needs_command' -a '(mesos complete-names 
 pub(super) fn script(shell: Shell, mut mesos: Command) -> Vec<u8> {
     for (name, description) in PROGRAMS {
         let program = match name {
-            "run" | "submit" => Some(Commands::PROGRAM),
+            "run" | "submit" => Some(run::commands::PROGRAM),
             "execute" => Some(crate::execute::PROGRAM),
             _ => None,
         };
@@ -87,7 +85,7 @@ pub(super) async fn print_names(cluster: &Cluster, verb: &str) -> Result<(), Box
         let infos = agents.iter().map(|agent| &agent.agent_info);
         infos
             .map(|info| {
-                machine::name(&info.attributes)
+                machine_names::name(&info.attributes)
                     .unwrap_or(&info.hostname)
                     .to_owned()
             })

@@ -16,7 +16,6 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use client::agent_client::{AgentClient, Output};
 use client::cluster::Cluster;
-use extensions::Extension;
 use messages::v1::agent::{Call, ProcessIo, call, process_io};
 use messages::v1::tty_info::WindowSize;
 use messages::v1::{CommandInfo, ContainerId, ContainerInfo, Task, TtyInfo, container_info};
@@ -108,21 +107,12 @@ impl Exec {
             container: parent,
         }: Target,
     ) -> Result<u8, Box<dyn Error>> {
-        for (is_given, flag, extension) in [
-            (self.user.is_some(), "--user", Extension::SessionUsers),
-            (
-                self.entrypoint,
-                "--entrypoint",
-                Extension::SessionEntrypoints,
-            ),
-        ] {
-            if is_given && !extension.is_in(&release) {
-                let since = extension.since();
-                return Err(format!(
-                    "{flag} needs an agent of Mesos {since} or later, and the task's has {release}"
-                )
-                .into());
-            }
+        if (self.user.is_some() || self.entrypoint) && !extensions::is_supported_by(&release) {
+            let since = extensions::FIRST_RELEASE;
+            return Err(format!(
+                "--user and --entrypoint need an agent of Mesos {since} or later, and the task's has {release}"
+            )
+            .into());
         }
         let container = ContainerId {
             value: Node::offline(World::Real).uuid().to_string(),
@@ -218,7 +208,7 @@ async fn find(task: &TaskArguments, cluster: &Cluster) -> Result<Target, Box<dyn
     if !is_active(&task) {
         return Err(format!(
             "task '{}' has ended. For a service, `mesos exec --new` starts a container",
-            task_names::shown(&task)
+            extensions::task_names::shown(&task)
         )
         .into());
     }

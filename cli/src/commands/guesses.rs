@@ -21,9 +21,6 @@ const NOUNS: [(&str, &str); 9] = [
     ("tasks", "ps"),
 ];
 
-/// The variables from which the programs `mesos-services` and `mesos-jobs` may take their file.
-const PROGRAM_VARIABLES: [&str; 2] = ["MESOS_SERVICES", "MESOS_JOBS"];
-
 const SECRET_ADVICE: &str = "`mesos secrets set NAME` reads the value from standard input.";
 
 /// Returns our words for a command line, which begins with the program. The error is advice for the user.
@@ -43,7 +40,6 @@ pub(super) fn translate(
         .collect();
     let is_list = |word: &&str| LIST_WORDS.contains(word);
     let ours = |noun: &str| NOUNS.iter().find(|it| it.0 == noun).map(|it| it.1);
-    let has_file = PROGRAM_VARIABLES.iter().any(|it| env::var_os(it).is_some());
     match texts[..] {
         [
             noun @ ("service" | "job" | "volume" | "node" | "nodes" | "task" | "tasks"),
@@ -95,24 +91,19 @@ pub(super) fn translate(
         ["status" | "ps", ref flags @ ..] if flags.contains(&"-o") => {
             return Err("`--json` prints JSON.");
         }
-        // The programs `mesos-services` and `mesos-jobs` have flags of their own, but neither these words nor `--json`.
-        [noun, "list" | "ls" | "status", ..] | [noun] | [noun, "--json"]
-            if !has_file && ours(noun).is_some() =>
+        ["services" | "jobs", ref flags @ ..]
+            if flags.iter().any(|flag| flag.starts_with("--state")) =>
         {
-            let length = if texts.get(1).is_some_and(|it| *it != "--json") {
-                2
-            } else {
-                1
-            };
-            let command = ours(noun).map(OsString::from);
-            own.splice(..length, command);
+            return Err(
+                "The scheduler runs services and jobs now. `mesos state convert FILE` turns a --state into a file for `mesos deploy`.",
+            );
         }
-        [noun, "--master", _] | [noun, "--master", _, "--json"]
-            if !has_file && ours(noun).is_some() =>
+        [noun, "list" | "ls" | "status", ..] if ours(noun).is_some() => {
+            own.splice(..2, ours(noun).map(OsString::from));
+        }
+        [noun, ref flags @ ..]
+            if ours(noun).is_some() && flags.first().is_none_or(|flag| flag.starts_with('-')) =>
         {
-            own.splice(..1, ours(noun).map(OsString::from));
-        }
-        [noun, flag] if flag.starts_with("--master=") && !has_file && ours(noun).is_some() => {
             own.splice(..1, ours(noun).map(OsString::from));
         }
         [noun, word, ..]

@@ -17,7 +17,7 @@ const NAME_WIDTH: usize = 13;
 const MIN_TEXT_WIDTH: usize = 20;
 
 /// The commands that are separate programs, with their descriptions.
-pub(super) const PROGRAMS: [(&str, &str); 5] = [
+pub(super) const PROGRAMS: [(&str, &str); 3] = [
     (
         "run",
         "Runs one command or thousands, and prints their output",
@@ -27,15 +27,10 @@ pub(super) const PROGRAMS: [(&str, &str); 5] = [
         "execute",
         "Runs a task or a group of tasks, as in Apache Mesos",
     ),
-    (
-        "services",
-        "Keeps services running, as long as it runs itself",
-    ),
-    ("jobs", "Runs jobs at intervals, as long as it runs itself"),
 ];
 
 /// The titles of the groups, and the names of their commands.
-pub(super) const GROUPS: [(&str, &str); 10] = [
+pub(super) const GROUPS: [(&str, &str); 9] = [
     (
         "Run services and jobs",
         "deploy scale stop start restart promote rollback trigger remove secrets",
@@ -63,7 +58,6 @@ pub(super) const GROUPS: [(&str, &str); 10] = [
     ),
     ("Back up and restore", "backup state registry authority"),
     ("Set up your tools", "completions schema relay"),
-    ("The old way (use `mesos deploy` instead)", "services jobs"),
 ];
 
 /// The commands that `mesos --help` describes, each in one line. It only names the others.

@@ -83,7 +83,7 @@ async fn show_task(
     let health = task.statuses.last().and_then(|status| status.healthy);
     let health = health.filter(|_| is_active(task));
     let mut text = fields(&[
-        ("Name", &task_names::shown(task)),
+        ("Name", &extensions::task_names::shown(task)),
         ("ID", &task.task_id.value),
         ("State", &state_word(task)),
         (

@@ -12,6 +12,7 @@ use clap::Args;
 use client::cluster::{Cluster, ClusterError};
 use client::detector::{ListDetector, Standing, Standings};
 use daemon::flags::MasterLocator;
+use extensions::task_names::TaskName;
 use futures_util::future::join_all;
 use messages::v1::master::response::GetAgents;
 use messages::v1::{Task, TaskState};
@@ -19,7 +20,6 @@ use model::Resources;
 use model::batch::Progress;
 use model::task_state::TaskStateExt as _;
 use runtime::{Node, World};
-use task_names::TaskName;
 use webui::format::{ago, amount, megabytes};
 use zookeeper::election;
 use zookeeper::health::Candidate;
@@ -67,7 +67,7 @@ impl Tasks {
         match batch {
             // The name of a batch doesn't also mean the command of another.
             Some(batch) if TaskName::of(task).is_none() => {
-                batch.framework_id() == Some(&task.framework_id.value)
+                batch.framework_id() == task.framework_id.value
             }
             _ => (self.name.as_ref())
                 .is_none_or(|text| is_listed(text, id, &task.name, TaskName::of(task))),
@@ -149,11 +149,7 @@ impl Tasks {
         if let Some(target) = &target {
             note(&target.headline());
         } else if let Some(batch) = &batch {
-            note(&format!(
-                "{} {}",
-                batch.name,
-                batch.summary(batch.progress())
-            ));
+            note(&format!("{} {}", batch.name, batch.summary()));
         } else if let Some(text) = &self.name
             && !find::all_tasks(&tasks).any(|it| self.has_name(it, None))
         {
@@ -197,7 +193,7 @@ impl Tasks {
             .map(|task| {
                 let resources = Resources::from_proto_lossy(&task.resources);
                 [
-                    task_names::shown(task).into_owned(),
+                    extensions::task_names::shown(task).into_owned(),
                     state_and_health(task),
                     // A task has no status before it starts, such as while its image is pulled.
                     match task.statuses.is_empty() {

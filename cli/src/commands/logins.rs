@@ -337,9 +337,6 @@ async fn ask_twice() -> Result<String, Box<dyn Error>> {
 async fn read_line() -> Result<String, Box<dyn Error>> {
     let (sender, line) = tokio::sync::oneshot::channel();
     std::thread::spawn(|| sender.send(io::stdin().lines().next().transpose()));
-    Ok(line
-        .await??
-        .unwrap_or_default()
-        .trim_start_matches('\u{feff}')
-        .to_owned())
+    let line = line.await??.unwrap_or_default();
+    Ok(daemon::text_file::decode(line.as_bytes()).into_owned())
 }

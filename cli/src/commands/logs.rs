@@ -4,6 +4,7 @@ mod batch;
 mod collection;
 mod file;
 mod follow;
+mod former_batch;
 mod hosted;
 mod order;
 mod output;
@@ -18,11 +19,11 @@ use std::time::Duration;
 use clap::Args;
 use client::cluster::Cluster;
 use extensions::output::Stream;
+use extensions::task_names::{TaskName, shown};
 use futures_util::future::{join_all, try_join_all};
 use messages::v1::Task;
 use messages::v1::master::response::GetTasks;
 use scheduler_core::spec::units::parse_duration;
-use task_names::{TaskName, shown};
 
 use self::collection::Collection;
 use self::file::SandboxFile;
@@ -119,10 +120,7 @@ impl Logs {
             Meaning::Tasks(named) => (None, named),
         };
         if self.collection.is_wanted() {
-            return self
-                .collection
-                .run_former(cluster, batch, self.follow)
-                .await;
+            return former_batch::collect(&self.collection, cluster, &self.task.task).await;
         } else if let Some(batch) = batch.filter(|_| !self.previous) {
             return batch::print(self, cluster, batch).await;
         }

@@ -37,7 +37,7 @@ fn the_page_has_the_help_of_all_commands() {
         expected += &format!("\n## {title}\n");
         for name in names.split(' ') {
             let program = help::PROGRAMS.iter().find(|it| it.0 == name);
-            expected += &match (frameworks::commands::help_of(name), program) {
+            expected += &match (run::commands::help_of(name), program) {
                 (Some(text), _) => section(&format!("mesos {name}"), &text),
                 (None, Some((_, about))) => format!(
                     "\n### mesos {name}\n\n{about}. It has Apache Mesos' style of flags: see its `--help`.\n"
@@ -53,25 +53,4 @@ fn the_page_has_the_help_of_all_commands() {
         page == expected,
         "docs/reference/commands.md is old: run `UPDATE_DOCS=1 cargo test -p cli --lib reference`"
     );
-}
-
-#[test]
-fn the_command_lines_in_the_manuals_of_earlier_releases_still_parse() {
-    let lists = [
-        include_str!("../../../tests/releases/349cdf01/command-lines.json"),
-        include_str!("../../../tests/releases/06381fb8/command-lines.json"),
-    ];
-    let parse = |list: &str| serde_json::from_str::<Vec<Vec<String>>>(list).unwrap();
-    for words in lists.into_iter().flat_map(parse) {
-        let mesos = Arguments::command();
-        let translated = super::guesses::translate(words.iter().map(Into::into).collect(), &mesos);
-        let matches = mesos.clone().try_get_matches_from(translated.unwrap());
-        let matches = matches.unwrap_or_else(|error| panic!("{words:?}: {error}"));
-        let name = matches.subcommand_name().unwrap();
-        let is_program = help::PROGRAMS.iter().any(|it| it.0 == name);
-        assert!(
-            is_program || mesos.find_subcommand(name).is_some(),
-            "{words:?}"
-        );
-    }
 }

@@ -25,7 +25,6 @@ pub(crate) struct Reservations {
 #[derive(Debug, Subcommand)]
 enum Change {
     /// Reserves an agent's resources for a role.
-    #[command(mut_arg("host", |it| it.required(true)))]
     Add(Reserve),
     /// Releases reserved resources.
     Remove(Unreserve),
@@ -41,29 +40,28 @@ impl Reservations {
     }
 }
 
-/// Reserves resources, or lists the reservations.
+/// Reserves resources.
 #[derive(Debug, Args)]
-pub(crate) struct Reserve {
+struct Reserve {
     /// Host name, IP address or ID of the agent.
-    #[arg(index = 1, requires_all = ["role", "resources"])]
-    host: Option<String>,
+    host: String,
     /// The role that gets the resources, together with the roles below it.
-    #[arg(index = 2, value_parser = parse_role)]
-    role: Option<Role>,
+    #[arg(value_parser = parse_role)]
+    role: Role,
     /// The resources, such as 'cpus:2;mem:4096;disk:10240'.
-    #[arg(index = 3, value_parser = parse_resources)]
-    resources: Option<Resources>,
+    #[arg(value_parser = parse_resources)]
+    resources: Resources,
     /// Takes the resources from the reservation of this parent role, not from unreserved ones.
-    #[arg(long, value_name = "ROLE", requires = "host", value_parser = parse_role)]
+    #[arg(long, value_name = "ROLE", value_parser = parse_role)]
     from: Option<Role>,
     /// Takes `disk` from the PATH or MOUNT disk with this root, not from the root disk.
-    #[arg(long, value_name = "ROOT", requires = "host")]
+    #[arg(long, value_name = "ROOT")]
     disk: Option<String>,
 }
 
 /// Gives reserved resources back.
 #[derive(Debug, Args)]
-pub(crate) struct Unreserve {
+struct Unreserve {
     /// Host name, IP address or ID of the agent.
     host: String,
     /// The role that has the reservation.
@@ -86,11 +84,8 @@ pub(super) fn parse_role(text: &str) -> Result<Role, String> {
 }
 
 impl Reserve {
-    pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
-        let (Some(host), Some(role), Some(wanted)) = (&self.host, &self.role, &self.resources)
-        else {
-            return list(cluster, Format::default()).await;
-        };
+    async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+        let Self { host, role, .. } = self;
         if let Some(from) = self
             .from
             .as_ref()
@@ -100,7 +95,7 @@ impl Reserve {
         }
         let agent = Inventory::find(cluster, host).await?;
         let free = agent.free(self.from.as_ref());
-        let taken = take(&free, wanted, self.disk.as_deref()).map_err(|shortage| {
+        let taken = take(&free, &self.resources, self.disk.as_deref()).map_err(|shortage| {
             let pool = match &self.from {
                 Some(from) => format!("reserved for '{from}'"),
                 None => "unreserved".to_owned(),
@@ -129,7 +124,7 @@ impl Reserve {
 }
 
 impl Unreserve {
-    pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+    async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
         let Self { host, role, .. } = self;
         let agent = Inventory::find(cluster, host).await?;
         let is_ours = |resource: &Resource| resource.reservation_role() == Some(role);

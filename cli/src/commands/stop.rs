@@ -10,6 +10,7 @@ use crate::find::{self, TaskArguments};
 use bytes::Bytes;
 use clap::Args;
 use client::cluster::{Cluster, ClusterError};
+use extensions::task_names::TaskName;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use http::Method;
 use messages::v1::master::Call;
@@ -19,7 +20,6 @@ use model::task_reason;
 use scheduler_core::Name;
 use scheduler_core::spec::units::parse_duration;
 use serde::de::IgnoredAny;
-use task_names::TaskName;
 
 use crate::batches::target::Target;
 use crate::batches::{self, Batch, precedence};
@@ -114,10 +114,7 @@ impl Kill {
     ) -> Result<(), Box<dyn Error>> {
         let text = &arguments.task;
         if self.waiting {
-            return Err(format!(
-                "--waiting needs a detached batch of release 1.14 or later, and '{text}' is none."
-            )
-            .into());
+            return Err(format!("--waiting needs a detached batch, and '{text}' is none.").into());
         }
         if let Ok(id) = text.parse()
             && let Some(commands) = batches::unknown::list(cluster).await?.remove(&id)
@@ -231,22 +228,16 @@ impl Kill {
     async fn cancel(
         &self,
         cluster: &Cluster,
-        mut batch: Batch,
+        batch: Batch,
         text: &str,
     ) -> Result<(), Box<dyn Error>> {
         if self.grace_period.is_some() {
             return Err(GRACE_FOR_BATCH.into());
-        } else if batch.is_over() && batch.registered().is_none() {
+        } else if batch.is_over() {
             return Err(HasEnded(format!("'{}' has ended already.", batch.name)).into());
         }
         batch.check_name(cluster, text).await?;
         batch.cancel(cluster).await?;
-        if batch.job.is_some() {
-            note(&format!(
-                "`mesos trigger {}` continues it.",
-                quote(&batch.name)
-            ));
-        }
         print_text(&format!("Cancelled {}\n", batch.name))
     }
 

@@ -22,7 +22,7 @@ use super::logins::{invitation, own_gateway, warn_of_namesakes};
 use super::quota::{Bounds, limits_of, parse_bounds, remove_if_set, set_limit};
 use crate::output::{Format, note, print_hint, print_pretty, print_text};
 use crate::roster::await_applied;
-use crate::scheduler::{Scheduler, SchedulerError, teams};
+use crate::scheduler::{Scheduler, teams};
 use crate::suggest::did_you_mean;
 use crate::table::table;
 
@@ -330,11 +330,7 @@ async fn delete(team: &str, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
         ("volumes", "service", "volumes"),
         ("secrets", "name", "secrets"),
     ] {
-        let all: Vec<Value> = match scheduler.get(list).await {
-            // A scheduler of release 1.13 hosts no batches.
-            Err(SchedulerError::Refused { status: 404, .. }) if list == "batches" => Vec::new(),
-            all => all?,
-        };
+        let all: Vec<Value> = scheduler.get(list).await?;
         let mut names = all.iter().filter_map(|it| it.get(key)?.as_str());
         if let Some(name) = names.find(|it| it.split('/').next() == Some(team)) {
             return Err(format!(

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use clap::Args;
 use client::cluster::{Cluster, ClusterError};
+use extensions::task_names::TaskName;
 use futures_util::future::join_all;
 use model::usage::{Amounts, ClusterUsage, TaskUsage};
 use runtime_core::percent::encode;
-use task_names::TaskName;
 
 use crate::agent_name::{find_agent, id_of};
 use crate::commands::usage::{self, Measure, agent_query, task_query};

@@ -9,7 +9,7 @@ use scheduler_batch::api::State;
 use tokio::time::sleep;
 
 use super::FAILURE;
-use crate::backoff::Backoff;
+use crate::backoff::poll_delays;
 use crate::batches::lookup::{FIRST_ANSWER_TIMEOUT, find_all};
 use crate::batches::target::Target;
 use crate::meaning::other_work;
@@ -40,7 +40,7 @@ impl Wait {
             };
             targets.push(Some(target));
         }
-        let mut backoff = Backoff::default();
+        let mut backoff = poll_delays();
         loop {
             let open: Vec<_> = targets
                 .iter_mut()
@@ -49,7 +49,7 @@ impl Wait {
             if open.is_empty() {
                 break;
             }
-            sleep(backoff.next_delay()).await;
+            sleep(backoff.next().unwrap_or_default()).await;
             let keys: Vec<_> = open
                 .iter()
                 .filter_map(|it| it.as_ref().map(Target::key))

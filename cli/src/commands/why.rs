@@ -69,8 +69,7 @@ impl Why {
             Some((_, status)) => json!(status),
             None => json!((!members.is_empty()).then_some(&members)),
         };
-        if !self.name.contains('@') && owners.workloads().any(|(_, status)| status.batch.is_none())
-        {
+        if !self.name.contains('@') && owners.workloads().next().is_some() {
             return Ok((workload::explain_all(&owners).await, facts));
         }
         let named = match meaning::resolve(cluster, &TaskArguments::named(self.name.clone()))

@@ -1,12 +1,11 @@
-//! The one view of a batch, whether it is attached, detached, or detached by release 1.13.
+//! The one view of a batch, whether it is attached or detached.
 
 use std::fmt;
 
-use model::batch::Progress;
+use messages::v1::Task;
 
-use super::hints::{polish, quote};
+use super::hints::polish;
 use crate::batches::Batch;
-use crate::batches::results::Outcome;
 use crate::table::table;
 
 /// Maximum number of commands to list in one state.
@@ -26,17 +25,17 @@ pub(crate) struct BatchView {
 
 impl BatchView {
     /// Creates a view with only the progress of a batch that is a framework of its own.
-    pub(crate) fn brief(batch: &Batch, progress: Option<Progress>) -> Self {
+    pub(crate) fn brief(batch: &Batch) -> Self {
         Self {
             name: batch.name.clone(),
-            summary: batch.summary(progress),
+            summary: batch.summary(),
             ..Self::default()
         }
     }
 
-    /// Does the same with failures and advice.
-    pub(crate) fn full(batch: &Batch, Outcome { progress, failures }: &Outcome) -> Self {
-        let mut view = Self::brief(batch, *progress);
+    /// Does the same with its failures.
+    pub(crate) fn full(batch: &Batch, failures: &[Task]) -> Self {
+        let mut view = Self::brief(batch);
         let rows = failures.iter().take(MAX_FAILURES).map(|task| {
             let reason = task.statuses.last().map_or("", |status| status.message());
             [task.name.clone(), polish(reason)]
@@ -46,17 +45,6 @@ impl BatchView {
             &rows.collect::<Vec<_>>(),
             failures.len(),
         );
-        if let Some(job) = &batch.job {
-            let is_unfinished = progress.is_none_or(|progress| progress.done < progress.total());
-            let again = (batch.is_over() && is_unfinished).then(|| {
-                format!(
-                    "`mesos trigger {}` runs the commands that are not done.",
-                    quote(&job.name)
-                )
-            });
-            view.advice
-                .extend(job.advice.clone().or(again).map(|line| line + "\n"));
-        }
         view
     }
 

@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
+use extensions::task_names::shown_in;
 use scheduler_formats::status::{InstanceState, InstanceStatus, RunStatus, Status, VolumeStatus};
-use task_names::shown_in;
 use webui::format::megabytes;
 
 use super::hints::polish;
@@ -136,7 +136,7 @@ fn instance_table(status: &Status) -> String {
     let rows =
         rows.zip(&status.instances)
             .map(|([state, addresses, age, version, name, _], it)| {
-                let host = it.machine.clone().unwrap_or_default();
+                let host = it.machine.clone();
                 let is_current = status.equivalent_versions.contains(&version);
                 [
                     name,

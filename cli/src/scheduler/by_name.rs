@@ -8,11 +8,11 @@ use std::collections::BTreeSet;
 use std::error::Error;
 
 use client::cluster::{Cluster, ClusterError};
+use extensions::task_names::{TaskName, shown};
 use messages::v1::master::response::GetTasks;
 use messages::v1::{Task, TaskState};
 use model::acls::Owner;
 use scheduler_formats::status::Status;
-use task_names::{TaskName, shown};
 
 use super::launches::{self, Launch};
 use super::owners::Owners;

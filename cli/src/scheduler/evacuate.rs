@@ -131,12 +131,7 @@ impl Evacuate {
             if ids.contains(scheduler.choice()) {
                 continue;
             }
-            // Earlier releases only know `POST`.
-            let found = match ask(&scheduler, Method::GET, &agents).await {
-                Err(SchedulerError::Refused { status: 404, .. }) => Ok(Evacuation::default()),
-                found => found,
-            };
-            match found {
+            match ask(&scheduler, Method::GET, &agents).await {
                 Ok(found) => {
                     ids.extend(found.framework_id.clone());
                     add(&mut tasks, found);
@@ -144,12 +139,13 @@ impl Evacuate {
                 }
                 Err(error) => {
                     let own = tasks_of(scheduler.choice());
-                    let is_run =
-                        |it: &Task| task_names::TaskName::of(it).is_some_and(|it| it.is_job);
+                    let is_run = |it: &Task| {
+                        extensions::task_names::TaskName::of(it).is_some_and(|it| it.is_job)
+                    };
                     let bound = own.iter().filter(|it| has_volume(it) && !is_run(it));
                     tasks
                         .bound
-                        .extend(bound.map(|it| task_names::shown(it).into_owned()));
+                        .extend(bound.map(|it| extensions::task_names::shown(it).into_owned()));
                     // It may be failing over, and is waited for.
                     if !own.is_empty() || (scheduler.is_named_by_url() && !present.is_empty()) {
                         if matches!(error, SchedulerError::Refused { status: 403, .. }) {

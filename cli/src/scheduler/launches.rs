@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use extensions::task_names::TaskName;
 use messages::v1::{Task, TaskState};
-use task_names::TaskName;
 
 use crate::find::{is_active, last_time};
 
@@ -123,7 +123,7 @@ mod tests {
         let launches = Launch::all(tasks.iter(), |_, _| true);
         let names = |launches: Vec<&Launch>| {
             let tasks = launches.into_iter().flat_map(|it| &it.tasks);
-            Vec::from_iter(tasks.map(task_names::shown)).join(" ")
+            Vec::from_iter(tasks.map(extensions::task_names::shown)).join(" ")
         };
         assert_eq!(
             names(present(&launches)),

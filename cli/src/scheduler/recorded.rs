@@ -19,7 +19,7 @@ pub(crate) fn tasks(job: &Status) -> Vec<Task> {
         task(job, ids, state, run.ended?, &run.result)
     });
     let failure = job.last_failure.iter().filter_map(|it| {
-        let ids = (&it.task_id, it.agent_id.as_ref()?);
+        let ids = (&it.task_id, &it.agent_id);
         task(
             job,
             ids,

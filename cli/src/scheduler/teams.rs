@@ -6,12 +6,9 @@ use super::{Scheduler, SchedulerError};
 use crate::output::note;
 use crate::table::table;
 
-/// Returns the table. It is empty if the scheduler is of release 1.13.
+/// Returns the table.
 pub(crate) async fn read(scheduler: &Scheduler<'_>) -> Result<UsageTable, SchedulerError> {
-    match scheduler.get("teams").await {
-        Err(SchedulerError::Refused { status: 404, .. }) => Ok(UsageTable::new()),
-        result => result,
-    }
+    scheduler.get("teams").await
 }
 
 /// Returns the warnings about the teams that have nearly used up their disk space.

@@ -187,11 +187,6 @@ impl Cluster {
         self.client_with(self.authorization.clone())
     }
 
-    /// Returns a client without credentials, for servers that must not see them.
-    pub fn anonymous_client(&self) -> Client {
-        self.client_with(None)
-    }
-
     /// Returns a client for a server that only claims to belong to the cluster. It has the credentials only if such a
     /// server can't use them elsewhere.
     pub fn client_for_strangers(&self) -> Client {

@@ -4,6 +4,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use extensions::image_settings::{LeftFiles, ListedUpload};
+use extensions::transfers::{
+    COMPARE_PATH, EXPORT_PATH, IMPORT_PATH, Losses, MAX_RECORD_BYTES, USAGE_PATH, Usage,
+};
 use futures_util::{Stream, StreamExt as _};
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Method, Request, Response, StatusCode};
@@ -13,9 +16,6 @@ use runtime::recordio;
 use runtime_core::percent;
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
-use transfers::{
-    COMPARE_PATH, EXPORT_PATH, IMPORT_PATH, Losses, MAX_RECORD_BYTES, USAGE_PATH, Usage,
-};
 
 use crate::agent_client::{AgentError, refused};
 use crate::http_client::fetch::FetchError;

@@ -96,7 +96,7 @@ impl Address {
         // Drivers have no work directory.
         let work_dir: Option<PathBuf> = flags.get("work_dir").unwrap_or_default();
         let remote = cluster.filter(|it| !is_here(it));
-        let identity = work_dir.as_deref().and_then(Identity::of);
+        let identity = work_dir.as_deref().map(Identity::of);
         let has_moved = identity.as_ref().is_some_and(|identity| identity.has_moved);
         let apaches = has_moved.then(identity::apaches_address).flatten();
         let mut chosen = None;
@@ -170,9 +170,7 @@ impl Address {
             return;
         };
         let public = self.advertise.unwrap_or(self.listen).ip();
-        if let Some(identity) = Identity::of(work_dir)
-            && let Err(error) = identity.record(public, &self.hostname, work_dir)
-        {
+        if let Err(error) = Identity::of(work_dir).record(public, &self.hostname, work_dir) {
             warn!(%error, "can't record the host name in --work_dir, so it may change; set --hostname");
         }
         if let Some(ip) = self.chosen

@@ -55,15 +55,6 @@ pub enum AuthenticationError {
         /// The flag that names the file.
         credentials: &'static str,
     },
-    /// Not returned: loading the flags refuses other ways to log in.
-    #[doc(hidden)]
-    #[error("--{flag}={value}: the only way to log in is 'basic'")]
-    Unsupported {
-        /// The flag.
-        flag: &'static str,
-        /// Its value.
-        value: String,
-    },
 }
 
 /// Logins that a daemon knows from its own state, besides those in its file.

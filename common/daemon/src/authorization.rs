@@ -52,10 +52,6 @@ pub enum AuthorizationError {
     /// A flag is invalid.
     #[error(transparent)]
     Flag(#[from] FlagError),
-    /// Not returned: loading the flags refuses other authorizers.
-    #[doc(hidden)]
-    #[error("--authorizers={0}: the only authorizer is 'local'")]
-    Unsupported(String),
 }
 
 /// Decides what HTTP clients may do. Clones share the rules, which may change while the daemon runs.

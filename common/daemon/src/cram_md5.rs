@@ -1,6 +1,6 @@
 //! CRAM-MD5 (RFC 2195), by which frameworks and agents of Apache Mesos log in. The secret itself is not sent.
 
-use std::fmt::{self, Write as _};
+use std::fmt;
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use md5::Md5;
@@ -115,12 +115,8 @@ impl fmt::Debug for ClientLogin {
 
 /// Returns the response of a principal to a challenge.
 pub fn response(principal: &str, secret: &str, challenge: &[u8]) -> String {
-    let mut response = format!("{principal} ");
     let digest = mac(secret, challenge).map(|mac| mac.finalize().into_bytes());
-    for byte in digest.unwrap_or_default() {
-        let _ = write!(response, "{byte:02x}");
-    }
-    response
+    format!("{principal} {}", hex::encode(digest.unwrap_or_default()))
 }
 
 /// Returns the principal that a response names, right or wrong.
@@ -136,11 +132,7 @@ fn split(response: &[u8]) -> Option<(&str, &str)> {
 /// Returns the principal whose response to a challenge is right.
 pub fn verify(credentials: &Credentials, challenge: &[u8], response: &[u8]) -> Option<String> {
     let (principal, digest) = split(response)?;
-    let digits = digest.as_bytes().chunks(2).map(|pair| {
-        let pair = std::str::from_utf8(pair).ok()?;
-        u8::from_str_radix(pair, 16).ok()
-    });
-    let digest = digits.collect::<Option<Vec<_>>>()?;
+    let digest = hex::decode(digest).ok()?;
     let secret = credentials.secret(principal);
     let is_right = mac(secret.unwrap_or_default(), challenge)?.verify_slice(&digest);
     (secret.is_some() && is_right.is_ok()).then(|| principal.to_owned())

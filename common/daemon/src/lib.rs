@@ -18,7 +18,6 @@ pub mod cram_md5;
 mod credentials;
 #[cfg(test)]
 mod example;
-mod former_paths;
 mod launch;
 pub mod metrics;
 mod modules;
@@ -42,8 +41,6 @@ pub use credentials::{Credentials, CredentialsError, CredentialsFile, read_secre
 pub use daemon_flags as flags;
 pub use daemon_flags::text_file;
 pub use daemon_logging as logging;
-#[doc(hidden)]
-pub use former_paths::*;
 pub use launch::{
     ExitReason, interrupted, load_flags, load_flags_with_help, log_ignored, main, notify_ready,
     reload_flags, run, serve,

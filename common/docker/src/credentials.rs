@@ -6,6 +6,7 @@ use std::path::Path;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use runtime_core::text_file;
 use rustix::fs::{Mode, OFlags};
 use serde_json::Value;
 use tracing::warn;
@@ -52,8 +53,9 @@ pub fn read(path: &Path) -> Option<Value> {
         // The file can be a pipe from a task's archive.
         let flags = OFlags::RDONLY | OFlags::NONBLOCK | OFlags::CLOEXEC;
         let file = File::from(rustix::fs::open(path, flags, Mode::empty())?);
-        let text = io::read_to_string(file.take(MAX_FILE_BYTES))?;
-        Ok(serde_json::from_str(text.trim_start_matches('\u{feff}'))?)
+        let mut bytes = Vec::new();
+        file.take(MAX_FILE_BYTES).read_to_end(&mut bytes)?;
+        Ok(serde_json::from_str(&text_file::decode(&bytes))?)
     };
     let report = |error: &io::Error| {
         if error.kind() != io::ErrorKind::NotFound {

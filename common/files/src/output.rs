@@ -1,4 +1,4 @@
-//! `/files/output`: merges `stdout` and `stderr` of a sandbox by the notes of [`task_process::times`].
+//! `/files/output`: merges `stdout` and `stderr` of a sandbox by the notes of [`task::times`].
 //!
 //! The notes only divide and order the bytes. Without them, or if they are damaged, each byte is still returned once.
 
@@ -11,7 +11,7 @@ use std::io::{self, Read as _};
 
 use extensions::output::{OutputPage, Piece, Stream, TIMES_FILE};
 use runtime::http::{Request, Response};
-use task_process::times::{MAX_TIMES_BYTES, Note, now_micros};
+use task::times::{MAX_TIMES_BYTES, Note, now_micros};
 
 use self::log::{RotatedLog, Span};
 use crate::{FileRoots, FilesError, check_kind, wanted};

@@ -36,9 +36,6 @@ pub enum SendError {
     /// The scheduler refuses, or can't be reached.
     #[error("Can't upload the files: {0}")]
     Scheduler(#[from] SchedulerError),
-    /// The scheduler has no store.
-    #[error("The scheduler is too old for uploads: upgrade all servers")]
-    Unsupported,
     /// Too few servers have a copy, for these reasons.
     #[error("The upload has not reached a majority of the servers: {}", .0.join("; "))]
     Unconfirmed(Vec<String>),
@@ -109,9 +106,7 @@ async fn transfer(
         let response = scheduler.call(Method::PUT, &path, archive.part(offset)?.into());
         let progress: UploadProgress = match response.await {
             Ok(progress) => progress,
-            Err(SchedulerError::Refused {
-                status: 404 | 405, ..
-            }) => return Err(SendError::Unsupported),
+
             Err(error) if is_failover(&error, has_begun) && Instant::now() < deadline => {
                 sleep(RETRY_DELAY).await;
                 continue;

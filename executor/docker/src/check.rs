@@ -3,8 +3,8 @@
 use std::io::{self, Write as _};
 use std::time::Duration;
 
-use engine::exec::StartExecResults;
-use engine::{Docker, Error, explain};
+use docker::exec::StartExecResults;
+use docker::{Docker, Error, explain};
 use futures_util::StreamExt as _;
 use messages::v1::CommandInfo;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
@@ -23,7 +23,7 @@ pub(super) async fn run(
     time: Duration,
 ) -> ProbeResult {
     let explained = |error: Error| explain(&error);
-    let config = engine::exec_config(command).map_err(|error| error.to_string())?;
+    let config = docker::exec_config(command).map_err(|error| error.to_string())?;
     let created = engine.create_exec(container, config).await;
     let id = created.map_err(explained)?.id;
     if let Ok(code) = timeout(time, exit_code(engine, &id)).await {

@@ -10,8 +10,8 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 use std::{env, io};
 
-use engine::credentials::Helper;
-use engine::settings::ExecutorSettings;
+use docker::credentials::Helper;
+use docker::settings::ExecutorSettings;
 use rustix::fs::{Mode, OFlags};
 use rustix::process::{Pid, Signal, kill_process_group};
 use rustix::pty::{self, OpenptFlags};

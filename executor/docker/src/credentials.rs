@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use engine::credentials::{Login, read, registry, select};
-use engine::settings::ExecutorSettings;
+use docker::credentials::{Login, read, registry, select};
+use docker::settings::ExecutorSettings;
 
 /// Configuration files that a task can fetch into its sandbox.
 const SANDBOX_FILES: [&str; 2] = [".docker/config.json", ".dockercfg"];

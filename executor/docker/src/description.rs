@@ -11,8 +11,8 @@ mod volumes;
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 
-use engine::VariableError;
-use engine::settings::ExecutorSettings;
+use docker::VariableError;
+use docker::settings::ExecutorSettings;
 use messages::v1::environment::Variable;
 use messages::v1::{CommandInfo, Environment, ExecutorInfo, Parameter, TaskId, TaskInfo};
 use model::image_rules::ImageRules;
@@ -180,8 +180,8 @@ impl Description {
         }
         // No parameter can replace these, by which the agent finds the container.
         let (work_dir, id) = (&setting.work_dir, &task.task_id.value);
-        this.add("label", format!("{}={work_dir}", engine::AGENT_LABEL));
-        this.add("label", format!("{}={id}", engine::TASK_LABEL));
+        this.add("label", format!("{}={work_dir}", docker::AGENT_LABEL));
+        this.add("label", format!("{}={id}", docker::TASK_LABEL));
         Ok(this)
     }
 
@@ -308,7 +308,7 @@ pub fn custom_executor_task(executor: &ExecutorInfo, variables: &Variables) -> T
     if let Some(docker) = container.as_mut().and_then(|it| it.docker.as_mut()) {
         docker.parameters.push(Parameter {
             key: "label".to_owned(),
-            value: format!("{}={}", engine::EXECUTOR_LABEL, executor.executor_id.value),
+            value: format!("{}={}", docker::EXECUTOR_LABEL, executor.executor_id.value),
         });
     }
     TaskInfo {

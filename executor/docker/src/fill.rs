@@ -5,8 +5,8 @@ use std::fs;
 use std::os::unix::fs::{MetadataExt as _, chown};
 use std::path::{Path, PathBuf};
 
-use engine::query_parameters::{CreateContainerOptionsBuilder, RemoveContainerOptionsBuilder};
-use engine::{Docker, explain};
+use docker::query_parameters::{CreateContainerOptionsBuilder, RemoveContainerOptionsBuilder};
+use docker::{Docker, explain};
 use messages::v1::{TaskInfo, volume::Mode};
 use serde_json::json;
 
@@ -49,7 +49,7 @@ pub(super) async fn fill(
         "Image": image,
         "Entrypoint": ["never-started"],
         // The agent removes it by this label if the executor dies.
-        "Labels": {engine::AGENT_LABEL: setting.work_dir},
+        "Labels": {docker::AGENT_LABEL: setting.work_dir},
         "HostConfig": {"NetworkMode": "none", "Mounts": Vec::from_iter(mounts)},
     });
     let body = serde_json::from_value(body).map_err(|error| failed(error.to_string()))?;

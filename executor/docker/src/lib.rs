@@ -21,19 +21,19 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use engine::container::{AttachContainerResults, LogOutput};
-use engine::models::{ContainerConfig, ContainerInspectResponse};
-use engine::query_parameters::{
+use docker::container::{AttachContainerResults, LogOutput};
+use docker::models::{ContainerConfig, ContainerInspectResponse};
+use docker::query_parameters::{
     AttachContainerOptionsBuilder, CreateContainerOptionsBuilder, EventsOptionsBuilder,
     InspectContainerOptions, KillContainerOptionsBuilder, ResizeContainerTTYOptionsBuilder,
     StartContainerOptions, WaitContainerOptionsBuilder,
 };
-use engine::{Docker, Error, REQUEST_TIMEOUT, explain, is_missing};
+use docker::{Docker, Error, REQUEST_TIMEOUT, explain, is_missing};
 use extensions::results::has_result;
 use futures_util::StreamExt as _;
 use messages::v1::{TaskId, TaskInfo};
 use model::image_rules::ImageRules;
-use task_process::times::{Stream, Times};
+use task::times::{Stream, Times};
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -186,7 +186,7 @@ impl Shared {
         let described = Description::new(task, &options.setting, &agent, &options.variables);
         let described = described.map_err(|error| error.to_string())?;
         let time = options.pull_timeout.max(REQUEST_TIMEOUT);
-        let connected = engine::connect_within(&options.socket, time).await;
+        let connected = docker::connect_within(&options.socket, time).await;
         let engine = connected.map_err(|error| error.to_string())?;
         let engine = engine.with_timeout(START_TIMEOUT);
 
@@ -312,7 +312,7 @@ impl Shared {
 
     /// Sends a signal to the container. Succeeds if it doesn't run.
     async fn kill(&self, signal: &str) -> Result<(), String> {
-        let connected = engine::connect(&self.options.socket).await;
+        let connected = docker::connect(&self.options.socket).await;
         let engine = connected.map_err(|error| error.to_string())?;
         let options = KillContainerOptionsBuilder::new().signal(signal).build();
         match engine.kill_container(self.name(), Some(options)).await {

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::io::{self, Write as _};
 use std::time::{Duration, Instant};
 
-use engine::query_parameters::{CreateImageOptionsBuilder, InspectImageOptions};
-use engine::settings::ExecutorSettings;
-use engine::{Docker, DockerCredentials, explain, is_missing};
+use docker::query_parameters::{CreateImageOptionsBuilder, InspectImageOptions};
+use docker::settings::ExecutorSettings;
+use docker::{Docker, DockerCredentials, explain, is_missing};
 use futures_util::StreamExt as _;
 use tokio::time::timeout;
 use tracing::warn;

@@ -1,7 +1,7 @@
 //! The request that creates a container on a machine without Docker's client. It knows the common options of
 //! `docker run` in their common forms, and refuses all others.
 
-use engine::models::ContainerCreateBody;
+use docker::models::ContainerCreateBody;
 use serde_json::{Map, Value, json};
 use thiserror::Error;
 

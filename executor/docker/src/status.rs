@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use engine::models::ContainerInspectResponse;
+use docker::models::ContainerInspectResponse;
 use messages::v1::network_info::{IpAddress, Protocol};
 use messages::v1::{Label, Labels, NetworkInfo, TaskInfo};
 use model::image_rules::ImageRules;

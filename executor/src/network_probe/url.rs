@@ -4,6 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use percent_encoding::{AsciiSet, percent_decode_str, percent_encode};
 
 /// A URL with the scheme `http` or `https`. No part has spaces or control characters.
 #[derive(Debug, Clone)]
@@ -126,15 +127,7 @@ fn is_encrypted(scheme: &str) -> io::Result<bool> {
 
 /// Converts the percent-encoded `user:password` of a URL to base64.
 fn credentials(user: &str) -> String {
-    let mut parts = user.split('%');
-    let mut decoded = Vec::from(parts.next().unwrap_or_default());
-    for part in parts {
-        let escape = part.split_at_checked(2);
-        match escape.and_then(|(hex, rest)| Some((u8::from_str_radix(hex, 16).ok()?, rest))) {
-            Some((byte, rest)) => decoded.extend([byte].into_iter().chain(rest.bytes())),
-            None => decoded.extend(format!("%{part}").bytes()),
-        }
-    }
+    let mut decoded: Vec<u8> = percent_decode_str(user).collect();
     if !user.contains(':') {
         decoded.push(b':');
     }
@@ -156,11 +149,7 @@ fn split_scheme(text: &str) -> Option<(&str, &str)> {
 
 /// Percent-encodes the bytes that are not ASCII.
 fn encode(bytes: &[u8]) -> String {
-    let encode = |byte: &u8| match byte.is_ascii() {
-        true => char::from(*byte).to_string(),
-        false => format!("%{byte:02x}"),
-    };
-    bytes.iter().map(encode).collect()
+    percent_encode(bytes, &AsciiSet::EMPTY).to_string()
 }
 
 /// Resolves the segments `.` and `..` of an absolute path.

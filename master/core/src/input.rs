@@ -63,8 +63,6 @@ pub enum Input {
         /// The driver's framework.
         framework: FrameworkId,
     },
-    /// The start of a login that the caller handles itself, as in earlier releases. Only counted.
-    LoginStarted,
     /// A step of a login by libprocess messages.
     Login {
         /// The actor that logs in for an agent or a driver.

@@ -205,7 +205,6 @@ impl Master {
             Input::DriverDeactivate { from, framework } => {
                 self.driver_deactivate(turn, &from, &framework);
             }
-            Input::LoginStarted => self.metrics_mut().messages_authenticate += 1,
             Input::Login {
                 from,
                 peer,
@@ -310,7 +309,6 @@ impl Master {
             | Input::OperatorClosed(_) => {}
             Input::Recovered(_)
             | Input::AclsChanged(_)
-            | Input::LoginStarted
             | Input::Login { .. }
             | Input::SecretChecked { .. }
             | Input::Exited(_) => return false,

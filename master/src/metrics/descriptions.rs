@@ -167,7 +167,6 @@ pub(super) const PROCESS: &[Description] = &[
         "Time to store a batch of changes.",
     ),
     Description::omitted("registrar/log/{constant:recovered|ensemble_size}"),
-    Description::omitted("master/open_to_all"),
 ];
 
 /// Agents, tasks, resources and operations of the whole cluster.

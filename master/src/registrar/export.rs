@@ -1,6 +1,6 @@
 //! The registry as the contents of a log.
 
-use daemon_log::{Contents, LogError, Predecessor, Stamp, Subject};
+use journal::{Contents, LogError, Predecessor, Stamp, Subject};
 use messages::registry as proto;
 use messages::v1::DrainState;
 use runtime::Node;

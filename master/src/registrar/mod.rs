@@ -4,7 +4,6 @@
 mod apache;
 mod entry;
 mod export;
-mod former_paths;
 pub mod messages;
 #[cfg(test)]
 mod tests;
@@ -21,24 +20,22 @@ use runtime::units::DurationText;
 use runtime::{Actor, Context, Declaration, Pid};
 use tracing::{error, info};
 
-pub use daemon_log::{Log, LogError, MemoryLog, Pending, Position};
 pub use export::Export;
-#[doc(hidden)]
-pub use former_paths::restore;
+pub use journal::{Log, LogError, MemoryLog, Pending, Position};
 
 use messages::{Applied, Apply, Failed, Recover, Recovered};
 use writes::Writes;
 
 /// The registry of a single master, in `<work_dir>/replicated_log/registry.redb`.
-pub type RedbLog = daemon_log::RedbLog<Export>;
+pub type RedbLog = journal::RedbLog<Export>;
 /// The registry of several masters, in ZooKeeper.
-pub type ZooKeeperLog = daemon_log::ZooKeeperLog<Export>;
+pub type ZooKeeperLog = journal::ZooKeeperLog<Export>;
 /// The registry of a master with `--zk` and `--registry=in_memory`.
-pub type LeasedLog = daemon_log::LeasedLog<Export>;
+pub type LeasedLog = journal::LeasedLog<Export>;
 /// A master's copy of the registry in ZooKeeper.
-pub type RegistryCopy = daemon_log::LocalCopy<Export>;
+pub type RegistryCopy = journal::LocalCopy<Export>;
 /// The actor that keeps that copy up to date.
-pub type RegistryCopier = daemon_log::Copier<Export>;
+pub type RegistryCopier = journal::Copier<Export>;
 
 /// Time limits for reading and writing the registry.
 #[derive(Debug, Clone, Copy)]

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use daemon_log::Compaction;
+use journal::Compaction;
 use master_core::registry::Operation;
 use runtime::{Context, Instant, Timer};
 use tokio::sync::oneshot;

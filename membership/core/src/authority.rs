@@ -110,7 +110,7 @@ impl TryFrom<String> for PublicKey {
 /// Returns the properties of an authority. It never expires, so neither the years nor a wrong clock can spoil it.
 fn authority_params(name: &str, key: &KeyPair) -> CertificateParams {
     // Browsers refuse two authorities of one name.
-    let number = model::host_secret::hex(&first_bytes::<4>(&Sha256::digest(key.public_key_raw())));
+    let number = hex::encode(first_bytes::<4>(&Sha256::digest(key.public_key_raw())));
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
     (params.distinguished_name).push(DnType::CommonName, format!("{name} {number}"));

@@ -13,7 +13,7 @@ use crate::Result;
 use crate::authority::{Authority, Member};
 use crate::machine::Machine;
 use crate::protocol::{FRAMEWORK_PREFIX, Grant, Receipt};
-use crate::roster::{Roster, SCHEDULER, find};
+use crate::roster::{FORMAT, Roster, SCHEDULER, find};
 
 /// Target rate of the agents' calls. The interval grows with the number of machines.
 const REFRESHES_PER_SECOND: usize = 50;
@@ -41,7 +41,7 @@ impl Cluster {
     /// Creates the state of a first server.
     pub fn new(authority: Authority, roster: Roster) -> Self {
         Self {
-            version: roster.format(),
+            version: FORMAT,
             authority,
             roster,
             subnet: None,
@@ -52,7 +52,7 @@ impl Cluster {
 
     /// Adds a change, or the roster of another server. Returns whether that has changed this one.
     pub fn merge(&mut self, other: Roster) -> bool {
-        self.version = self.version.max(other.format());
+        self.version = FORMAT;
         self.roster.merge(other)
     }
 

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 
 use aws_lc_rs::pbkdf2;
-use model::host_secret::hex;
 use serde::{Deserialize, Serialize};
 
 use crate::roster::{ADMIN, READER};
@@ -93,5 +92,5 @@ pub fn hash_password(password: &str, secret: &Secret) -> Secret {
         password.as_bytes(),
         &mut hash,
     );
-    hex(&hash).into()
+    hex::encode(hash).into()
 }

@@ -449,7 +449,7 @@ pub struct ListedMachine {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum MachineState {
-    /// It has not joined, or a server of an earlier release would have to tell.
+    /// It has not joined.
     #[default]
     Unknown,
     /// It has applied all confirmed changes.

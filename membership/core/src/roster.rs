@@ -18,13 +18,7 @@ use crate::protocol::IssuedToken;
 use crate::secret::Secret;
 use crate::teams::{Right, Teams};
 
-/// Version of a cluster's file that has teams.
-pub const FORMAT_WITH_TEAMS: u32 = 2;
-/// Version that adds persons, passwords, names and defaults.
-const FORMAT_WITH_PEOPLE: u32 = 3;
-/// Version that adds revisions and tokens.
-pub const FORMAT_WITH_REVISIONS: u32 = 4;
-/// The latest version. It adds the Unix users of logins.
+/// Version of a cluster's file. The earlier ones only lack fields.
 pub const FORMAT: u32 = 5;
 
 /// The login that may do everything.
@@ -191,26 +185,6 @@ impl Roster {
             + self.memberships.len()
             + self.names.len()
             + self.tokens.len()
-    }
-
-    /// Returns the earliest version of the cluster's file that can hold this roster.
-    pub fn format(&self) -> u32 {
-        if !self.unix_users.is_empty() {
-            FORMAT
-        } else if self.revision > 0 || !self.tokens.is_empty() {
-            FORMAT_WITH_REVISIONS
-        } else if !(self.people.is_empty()
-            && self.memberships.is_empty()
-            && self.passwords.is_empty()
-            && self.names.is_empty()
-            && self.defaults.is_empty())
-        {
-            FORMAT_WITH_PEOPLE
-        } else if !self.teams.is_empty() {
-            FORMAT_WITH_TEAMS
-        } else {
-            1
-        }
     }
 
     /// Returns the persons and programs, with their teams.

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use model::host_secret::{derive, hash, hex};
+use model::host_secret::{derive, hash};
 use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq as _;
 
@@ -17,7 +17,7 @@ pub struct Secret(String);
 impl Secret {
     /// Creates a secret of 160 random bits.
     pub fn random() -> Self {
-        Self(hex(&rand::random::<[u8; 20]>()))
+        Self(hex::encode(rand::random::<[u8; 20]>()))
     }
 
     /// Returns the text of the secret.

@@ -35,7 +35,7 @@ use self::zookeeper::ZooKeeperRestart;
 use crate::cluster::Cluster;
 use crate::machine::Machine;
 use crate::protocol::{Call, Gossip, GossipResponse, MachineState, Refusal};
-use crate::roster::{FORMAT, FORMAT_WITH_REVISIONS};
+use crate::roster::FORMAT;
 use crate::update::{LocalState, RETRY_DELAY, Update, Updater};
 use crate::{Result, list, wall_time};
 
@@ -235,11 +235,7 @@ impl Server {
             self.next_gossip = env.now + GOSSIP_INTERVAL;
             self.rounds.request_read();
             self.replica.drop_expired_tokens(wall_time(env));
-            let is_incomplete = self.peers.has_older_than(FORMAT_WITH_REVISIONS);
-            self.lagging = self
-                .reports
-                .review(self.replica.cluster(), is_incomplete)
-                .into();
+            self.lagging = self.reports.review(self.replica.cluster()).into();
         }
     }
 

@@ -11,7 +11,6 @@ use std::str::FromStr;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as BASE64;
-use model::host_secret::hex;
 use model::release::RELEASE;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -92,7 +91,7 @@ pub struct Ticket {
 impl Ticket {
     /// Returns the name by which it is listed and revoked.
     pub fn id(&self) -> String {
-        hex(&first_bytes::<{ ID_DIGITS / 2 }>(&Sha256::digest(
+        hex::encode(first_bytes::<{ ID_DIGITS / 2 }>(&Sha256::digest(
             self.signature,
         )))
     }

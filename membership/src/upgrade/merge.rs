@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use daemon::text_file::TextFile;
+use daemon::text_file::{self, TextFile};
 use model::acls::Acls;
 
 /// The operator and the new release have changed the same setting.
@@ -47,7 +47,7 @@ pub(super) fn merge(
 
 /// Returns a text without the byte order mark and the line ends of another editor.
 fn normalized(text: &str) -> String {
-    text.trim_start_matches('\u{feff}')
+    text_file::decode(text.as_bytes())
         .trim_end()
         .replace("\r\n", "\n")
         + "\n"

@@ -55,8 +55,7 @@ pub fn seal_in(framework_id: &str) -> Option<&str> {
 
 /// Returns the seal with the first bytes of a hash.
 pub fn seal(hash: &[u8; 32]) -> String {
-    let digits = hash.iter().take(SEAL_BYTES).map(|it| format!("{it:02x}"));
-    format!("{SEAL_PREFIX}{}", digits.collect::<String>())
+    format!("{SEAL_PREFIX}{}", hex::encode(hash.split_at(SEAL_BYTES).0))
 }
 
 /// Names the principal on whose behalf a hosted framework launches a task.

@@ -1,7 +1,7 @@
 //! The contract between our scheduler and our agents, where it goes beyond Mesos' protocol.
 //!
 //! Both ends use the types of this crate, so each extension is defined once, whether a label or a message carries it.
-//! An agent announces its release when it registers, and [`Extension`] says what that release supports.
+//! An agent announces its release when it registers, and [`is_supported_by`] says whether that release has them.
 //!
 //! | module | from | carries |
 //! | --- | --- | --- |
@@ -19,6 +19,8 @@
 //! | [`disk`] | neither | the size of the reserve, on which both must agree |
 //! | [`hosted`] | the scheduler | the request that the master confine a team's batches, and their owners |
 //! | [`team_usage`] | both, and the master | what each team holds, and its limits |
+//! | [`transfers`] | commands, agents and the fetcher | the terms on which they copy the data of volumes |
+//! | [`task_names`], [`machine_names`] | both | the names under which people see tasks and machines |
 //!
 //! The scheduler times all its requests with an [`exchange::Exchange`]. Frameworks use further extensions, which are in `model`.
 
@@ -31,61 +33,25 @@ pub mod hosted;
 pub mod image_settings;
 pub mod images;
 pub mod launches;
+pub mod machine_names;
 pub mod networks;
 pub mod output;
 pub mod results;
 pub mod session;
 pub mod task;
+pub mod task_names;
 pub mod team_usage;
+pub mod transfers;
 
 use messages::v1::{Label, Labels};
 use model::release::sort_key;
 
-/// Something that only later agents support.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Extension {
-    /// The label of [`image_settings`], health checks without a shell, and volumes that are shared or have no size.
-    ImageSettings,
-    /// The messages of [`images`], the names that they return, and [lasting files](image_settings::ImageSettings::lasting).
-    ResolvedImages,
-    /// [`Kept::replaces`](image_settings::Kept::replaces).
-    ReplacedFiles,
-    /// [`task::mark_one_off`].
-    OneOffTasks,
-    /// [`session::USER_VARIABLE`].
-    SessionUsers,
-    /// The mark and the messages of [`results`].
-    KeptResults,
-    /// The check that a user from [`hosted::may_run_as`] is a person's.
-    PersonalUsers,
-    /// Several private networks for one container.
-    FurtherNetworks,
-    /// The note and the messages of [`launches`].
-    RememberedLaunches,
-    /// [`session::use_entrypoint`].
-    SessionEntrypoints,
-}
+/// The first release whose agents have all extensions.
+pub const FIRST_RELEASE: &str = "1.15";
 
-impl Extension {
-    /// Returns the first release that has it.
-    pub const fn since(self) -> &'static str {
-        match self {
-            Self::ImageSettings => "1.13",
-            Self::ResolvedImages
-            | Self::ReplacedFiles
-            | Self::OneOffTasks
-            | Self::SessionUsers
-            | Self::KeptResults
-            | Self::PersonalUsers
-            | Self::FurtherNetworks => "1.14",
-            Self::RememberedLaunches | Self::SessionEntrypoints => "1.15",
-        }
-    }
-
-    /// Returns whether an agent of this release has it. Those of Apache Mesos end with 1.11.
-    pub fn is_in(self, release: &str) -> bool {
-        sort_key(release) >= sort_key(self.since())
-    }
+/// Returns whether an agent of this release has the extensions. Those of Apache Mesos end with 1.11, and have none.
+pub fn is_supported_by(release: &str) -> bool {
+    sort_key(release) >= sort_key(FIRST_RELEASE)
 }
 
 /// Returns the value of a label. Of several, the last one counts, so a user's label can't replace the scheduler's.
@@ -105,19 +71,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn this_release_has_what_earlier_ones_lack() {
-        for (release, has_it) in [
-            ("", false),
-            ("1.9.0", false),
-            ("1.13.0", false),
-            (model::release::RELEASE, true),
-        ] {
-            assert_eq!(
-                Extension::ResolvedImages.is_in(release),
-                has_it,
-                "{release}"
-            );
-        }
-        assert!(Extension::ImageSettings.is_in("1.13.0"));
+    fn only_our_agents_have_the_extensions() {
+        assert!(is_supported_by("1.15.0") && is_supported_by(model::release::RELEASE));
+        assert!(!is_supported_by("") && !is_supported_by("1.9.0") && !is_supported_by("1.11.0"));
     }
 }

@@ -2,7 +2,6 @@
 
 mod scalars;
 mod strict;
-mod syntax;
 
 use crate::binary;
 use crate::read;
@@ -70,7 +69,7 @@ pub fn to_binary<T: Described>(text: &[u8]) -> Result<Vec<u8>, JsonError> {
         Err(error) if text.len() > MAX_TREE_BYTES => Err(if error.is_data() {
             JsonError::Convert(error.to_string())
         } else {
-            JsonError::Syntax(syntax::describe(text, &error))
+            JsonError::Syntax(error.to_string())
         }),
         Err(_) => read_value(T::table(), &parse(text)?),
     }
@@ -103,7 +102,7 @@ pub fn list_from_json<T: Described>(text: &[u8]) -> Result<Vec<T>, JsonError> {
 ///
 /// [`JsonError::Syntax`] with the error text of Apache Mesos.
 pub fn parse(text: &[u8]) -> Result<Value, JsonError> {
-    serde_json::from_slice(text).map_err(|error| JsonError::Syntax(syntax::describe(text, &error)))
+    serde_json::from_slice(text).map_err(|error| JsonError::Syntax(error.to_string()))
 }
 
 /// Writes a message on one line.

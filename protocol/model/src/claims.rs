@@ -18,9 +18,6 @@ pub const ADDRESS: &str = "@claims";
 /// The label with which a task, by the value `true`, lets the master kill it for an urgent claim.
 pub const PREEMPTIBLE_LABEL: &str = "mesos.preemptible";
 
-/// The label with which a task, by the value `true`, says that it repeats a preempted one. Only a master of 1.14 reads it.
-pub const REPEATED_LABEL: &str = "mesos.repeats_preempted";
-
 /// The label of a preempted task's last status. Its value has words for the task that gets the room.
 pub const PREEMPTED_FOR_LABEL: &str = "mesos.preempted_for";
 
@@ -75,7 +72,7 @@ pub struct Claim {
     /// Whether each task needs another agent.
     pub distinct: bool,
     /// The seconds after which each of the framework's next tasks has ended at the latest. Such tasks may use room that
-    /// is held for a later start. Send it only to a master whose report has [`ClaimReport::backfills`].
+    /// is held for a later start.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_seconds: Option<u32>,
 }
@@ -99,7 +96,7 @@ pub struct ClaimReport {
     pub claims: BTreeMap<String, ClaimStatus>,
     /// The reason why the message, or a part of it, has no effect.
     pub error: Option<String>,
-    /// Whether the master knows [`Claim::max_seconds`]. One of release 1.13 refuses claims with it.
+    /// Always `true`. Frameworks of release 1.15 send [`Claim::max_seconds`] only once they have seen it.
     pub backfills: bool,
     /// The fraction of each offer that the framework should use, while others wait for their fair shares too. It
     /// should return the rest without a filter.

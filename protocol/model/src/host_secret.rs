@@ -11,16 +11,11 @@ pub fn derive(secret: &str, host: &str) -> String {
     // HMAC takes keys of any length.
     Hmac::<Sha256>::new_from_slice(secret.as_bytes()).map_or_else(
         |_| String::new(),
-        |hmac| hex(&hmac.chain_update(host).finalize().into_bytes()),
+        |hmac| hex::encode(hmac.chain_update(host).finalize().into_bytes()),
     )
 }
 
 /// Returns the SHA-256 hash of a text. It hides only secrets that are random.
 pub fn hash(text: &str) -> String {
-    hex(&Sha256::digest(text))
-}
-
-/// Returns two hexadecimal digits for each byte.
-pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha256::digest(text))
 }

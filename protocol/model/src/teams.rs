@@ -86,7 +86,7 @@ impl<'a> TaskLogin<'a> {
 /// Returns the value of [`LOGIN_LABEL`]. Labels are visible to others, so the secret must be random.
 pub fn login_label(principal: &str, secret: &str) -> String {
     let hash = Sha256::digest(format!("{principal}:{secret}"));
-    let digits: String = hash.iter().map(|byte| format!("{byte:02x}")).collect();
+    let digits: String = hex::encode(hash);
     format!("sha256:{digits}")
 }
 

@@ -89,7 +89,7 @@ pub struct UploadProgress {
 impl ArchiveId {
     /// Creates the ID of an archive with this SHA-256 hash and size.
     pub fn new(hash: &[u8], bytes: u64) -> Self {
-        let hash = hash.iter().map(|byte| format!("{byte:02x}")).collect();
+        let hash = hex::encode(hash);
         Self { hash, bytes }
     }
 

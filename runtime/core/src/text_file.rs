@@ -15,8 +15,10 @@
 
 mod json;
 
+use std::borrow::Cow;
 use std::io;
 
+use encoding_rs::UTF_8;
 use thiserror::Error;
 
 pub use json::check_json;
@@ -25,7 +27,7 @@ const BYTE_ORDER_MARK: char = '\u{feff}';
 /// Ends some files from Windows.
 const END_OF_FILE: char = '\u{1a}';
 /// Stands for bytes that can't be decoded.
-const NOT_TEXT: char = '\0';
+const NOT_TEXT: &str = "\0";
 
 /// The text of a file, with `\n` as its line ends.
 #[derive(Clone, PartialEq, Eq)]
@@ -50,23 +52,34 @@ pub struct LineError {
     cause: String,
 }
 
+impl LineError {
+    /// Returns the number of the line, from 1.
+    pub const fn number(&self) -> usize {
+        self.number
+    }
+}
+
 impl From<LineError> for io::Error {
     fn from(error: LineError) -> Self {
         Self::new(io::ErrorKind::InvalidData, error)
     }
 }
 
+/// Turns the bytes of a file into text: UTF-8, or UTF-16 with a byte order mark. A zero stands for other bytes.
+pub fn decode(bytes: &[u8]) -> Cow<'_, str> {
+    match UTF_8.decode(bytes) {
+        (text, _, false) => text,
+        (text, _, true) => text.replace(char::REPLACEMENT_CHARACTER, NOT_TEXT).into(),
+    }
+}
+
 // === impl TextFile ===
 
 impl TextFile {
-    /// Decodes UTF-8, or UTF-16 with a byte order mark. Other bytes are only an error outside of
+    /// [Decodes](decode) a file with any line ends. Bytes that are no text are only an error outside of
     /// comments, so the methods that return content report them.
     pub fn decode(bytes: &[u8]) -> Self {
-        let text = match bytes {
-            [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-            [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-            _ => utf8(bytes),
-        };
+        let text = decode(bytes);
         let text = text.trim_end_matches(END_OF_FILE);
         // A file that was converted twice has both of the first two.
         let text = text.replace("\r\r\n", "\n").replace("\r\n", "\n");
@@ -80,13 +93,25 @@ impl TextFile {
         Self(joined)
     }
 
-    /// Returns the whole text, for a secret that may contain any character.
+    /// Returns the whole text.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file is not text.
+    pub fn into_text(self) -> Result<String, LineError> {
+        self.verbatim()?;
+        Ok(self.0)
+    }
+
+    /// Returns the text without the white space around it, for a secret that may contain any character.
     ///
     /// # Errors
     ///
     /// Fails if the file is not text.
     pub fn verbatim(&self) -> Result<&str, LineError> {
-        numbered(&self.0).try_for_each(|line| line.check_encoding())?;
+        if self.0.contains(NOT_TEXT) {
+            numbered(&self.0).try_for_each(|line| line.check_encoding())?;
+        }
         Ok(self.0.trim())
     }
 
@@ -145,21 +170,6 @@ impl TextFile {
     fn content(&self) -> impl Iterator<Item = Line<'_>> {
         self.raw_lines().filter(|line| !line.text.starts_with('#'))
     }
-}
-
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> String {
-    let units: Vec<_> = bytes.as_chunks().0.iter().copied().map(unit).collect();
-    let characters = char::decode_utf16(units);
-    characters.map(|it| it.unwrap_or(NOT_TEXT)).collect()
-}
-
-fn utf8(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(bytes.len());
-    for chunk in bytes.utf8_chunks() {
-        text.push_str(chunk.valid());
-        text.extend(chunk.invalid().first().map(|_| NOT_TEXT));
-    }
-    text
 }
 
 fn numbered(text: &str) -> impl Iterator<Item = Line<'_>> {

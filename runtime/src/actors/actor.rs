@@ -1,6 +1,6 @@
 //! Actors, and the declaration of what they receive.
 
-use std::any::{Any, TypeId, type_name};
+use std::any::{TypeId, type_name};
 use std::collections::HashMap;
 
 use runtime_core::{LocalMessage, Message, MessageSet, MessageVisitor, Pid};
@@ -79,10 +79,6 @@ pub trait Actor: Send + Sized + 'static {
         self.exited_with(child, reason, context);
     }
 
-    /// Handles the requests of a server that was built on `runtime-actors`.
-    #[doc(hidden)]
-    fn request(&mut self, _request: Box<dyn Any + Send>, _context: &mut Context<'_, Self>) {}
-
     /// Runs after the last event, unless the actor has panicked.
     fn finalize(&mut self, _context: &mut Context<'_, Self>) {}
 }
@@ -119,7 +115,6 @@ pub struct Declaration<A: Actor> {
     /// The error, if two types of messages have one name.
     pub(crate) conflict: Option<String>,
     pub(crate) attached: ActorAttachments,
-    attachment: Option<Box<dyn Any + Send + Sync>>,
 }
 
 impl<A: Actor> Default for Declaration<A> {
@@ -128,7 +123,6 @@ impl<A: Actor> Default for Declaration<A> {
             messages: HashMap::new(),
             conflict: None,
             attached: ActorAttachments::default(),
-            attachment: None,
         }
     }
 }
@@ -145,7 +139,6 @@ impl<A: Actor> Declaration<A> {
             kind: A::KIND,
             messages,
             attached: std::mem::take(&mut declaration.attached),
-            attachment: declaration.attachment.take(),
         };
         (declaration, declared)
     }
@@ -257,12 +250,6 @@ impl<A: Actor> Declaration<A> {
                 later.name
             ));
         }
-    }
-
-    /// Keeps a value with the actor's mailbox, for a server that was built on `runtime-actors`.
-    #[doc(hidden)]
-    pub fn attach(&mut self, value: impl Any + Send + Sync) {
-        self.attachment = Some(Box::new(value));
     }
 
     /// Calls the handler of the message with this name. Returns the reason if the actor does not take it.

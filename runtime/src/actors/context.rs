@@ -43,12 +43,6 @@ impl<'a, A: Actor> Context<'a, A> {
         Self { core }
     }
 
-    /// Returns this context with a shorter lifetime.
-    #[doc(hidden)]
-    pub fn reborrow(&mut self) -> Context<'_, A> {
-        Context::new(self.core)
-    }
-
     /// Returns this actor's own pid.
     pub fn me(&self) -> &Pid {
         &self.core.mailbox.pid
@@ -107,12 +101,7 @@ impl<'a, A: Actor> Context<'a, A> {
     /// Sends a message. It arrives at most once. While a [link](Self::link) to the receiver lasts, messages arrive
     /// in order and without a gap.
     pub fn send<M: Message>(&self, to: &Pid, message: M) {
-        // Up to release 1.14, a request's handler could also respond in this way.
-        let envelope = match &self.core.reply_due {
-            Some((name, reply)) if *name == M::NAME && reply.to == *to => reply.clone(),
-            _ => Envelope::read(self.me().clone(), to.clone()),
-        };
-        self.post(envelope, message);
+        self.post(Envelope::read(self.me().clone(), to.clone()), message);
     }
 
     pub(super) fn post<M: Message>(&self, envelope: Envelope, message: M) {

@@ -13,7 +13,7 @@ pub(crate) mod recorder;
 use runtime_core::libprocess::Incoming;
 
 pub(crate) use self::mark::{Mark, Marker, Sampler};
-pub use self::recorder::{Handling, Notes, Recorder};
+pub(crate) use self::recorder::{Handling, Notes, Recorder};
 use super::node::Node;
 use crate::machine::platform::PeerCertificate;
 

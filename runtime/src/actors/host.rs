@@ -225,10 +225,11 @@ impl<A: Actor> Host<A> {
                     then(actor, answer, &mut Context::new(core));
                 }
             }
-            Event::Request(request) => match request.downcast::<Call<A>>() {
-                Ok(call) => call(actor, context),
-                Err(request) => actor.request(request, context),
-            },
+            Event::Request(request) => {
+                if let Ok(call) = request.downcast::<Call<A>>() {
+                    call(actor, context);
+                }
+            }
             Event::Exited(peer, reason) => actor.exited_with(&peer, reason, context),
             // A cancelled timer may have fired before.
             Event::Timer(key) => {

@@ -61,8 +61,6 @@ pub struct Declared {
     pub messages: Vec<(&'static str, &'static str)>,
     #[allow(dead_code, reason = "only attachments read it, and they are optional")]
     pub(crate) attached: ActorAttachments,
-    /// The value that a server has attached.
-    pub attachment: Option<Box<dyn Any + Send + Sync>>,
 }
 
 /// An actor's mailbox, shared by everyone who sends to it.

@@ -55,17 +55,10 @@ pub enum Placement {
     OwnThread,
 }
 
-/// The adapters by which a node reaches sockets, metrics and traces.
-pub(crate) struct Ports<'a> {
-    pub(crate) platform: Arc<dyn Platform>,
-    pub(crate) metrics: &'a dyn Registry,
-    pub(crate) recorder: Option<Arc<dyn Recorder>>,
-    /// The name by which users know [`Limits::connections`]. Warnings advise to raise it.
-    pub(crate) connections_setting: &'static str,
-}
-
-/// The other parts from which a node is [assembled](Node::assemble).
+/// The parts from which a node is [assembled](Node::assemble).
 pub(crate) struct Parts {
+    pub(crate) platform: Arc<dyn Platform>,
+    pub(crate) recorder: Option<Arc<dyn Recorder>>,
     /// With the port 0, the address follows from the identity.
     pub(crate) address: SocketAddr,
     pub(crate) identity: Identity,
@@ -134,13 +127,13 @@ impl std::fmt::Debug for Node {
 /// # Plumbing: names, limits and queues
 impl Node {
     /// Creates a node that doesn't listen yet.
-    pub(crate) fn assemble(parts: Parts, ports: Ports<'_>) -> Self {
+    pub(crate) fn assemble(parts: Parts) -> Self {
         let address = match parts.address.port() {
             0 => parts.identity.address(),
             _ => parts.address,
         };
-        let threads = Arc::new(Threads::new(ports.platform.has_threads()));
-        let drops = Arc::new(Drops::new(ports.metrics));
+        let threads = Arc::new(Threads::new(parts.platform.has_threads()));
+        let drops = Arc::new(Drops::new(&parts.metrics));
         let limits = parts.limits;
         let inner = Inner {
             address,
@@ -153,16 +146,20 @@ impl Node {
                 parts.identity,
                 parts.admission,
                 &limits,
-                &ports,
+                &parts.platform,
+                &parts.metrics,
                 &threads,
                 &drops,
             ),
-            bodies: Bodies::new(&limits, ports.metrics),
-            marker: Marker::new(ports.recorder.clone().map(|it| it as Arc<dyn Sampler>)),
-            slow_handlers: ports.metrics.counter("runtime/slow_handlers"),
-            requests_forgotten: ports.metrics.counter("runtime/open_requests_forgotten"),
-            recorder: ports.recorder,
-            platform: ports.platform,
+            bodies: Bodies::new(&limits, &parts.metrics),
+            marker: Marker::new(parts.recorder.clone().map(|it| it as Arc<dyn Sampler>)),
+            slow_handlers: Registry::counter(&parts.metrics, "runtime/slow_handlers"),
+            requests_forgotten: Registry::counter(
+                &parts.metrics,
+                "runtime/open_requests_forgotten",
+            ),
+            recorder: parts.recorder,
+            platform: parts.platform,
             metrics: parts.metrics,
             filter: parts.filter,
             attached: parts.attached,

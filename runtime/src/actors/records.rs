@@ -5,8 +5,8 @@ pub(crate) mod drops;
 pub(crate) mod flows;
 pub(crate) mod waiting;
 
-pub use self::activity::{Activity, Handled, Pending, Slowest};
+pub(crate) use self::activity::{Activity, Pending};
 pub(crate) use self::drops::clip;
-pub use self::drops::{Drops, Reason};
-pub use self::flows::{Flow, Flows, Place};
-pub use self::waiting::{Kind, Waiting, name_of};
+pub(crate) use self::drops::{Drops, Reason};
+pub(crate) use self::flows::{Flows, Place};
+pub(crate) use self::waiting::{Kind, Waiting, name_of};

@@ -3,8 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 
+use runtime_core::Pid;
 use runtime_core::libprocess::{Correlation, Envelope};
-use runtime_core::{Message as _, Pid};
 use tokio::sync::watch;
 
 use crate::actors::actor::{Actor, Declaration};
@@ -119,9 +119,7 @@ impl<A: Actor> Declaration<A> {
         });
         self.on_asked(help, move |actor, from, request: R, context| {
             let reply = context.reply_to::<R>(from);
-            context.core.reply_due = Some((R::Response::NAME, context.reply_envelope(from)));
             handler(actor, from, request, reply, context);
-            context.core.reply_due = None;
         })
     }
 }

@@ -43,8 +43,8 @@ pub enum AskError {
     /// The receiver has ended or can't be reached. The request may have been handled.
     #[error("{0} {1}")]
     Exited(Pid, ExitReason),
-    /// This node has no port, and the receiver's node can only respond to a port, as those of Apache Mesos and of
-    /// releases up to 1.12. The request may have been handled.
+    /// This node has no port, and the receiver's node can only respond to a port, as those of Apache Mesos.
+    /// The request may have been handled.
     #[error(
         "the other node can only respond to a node with a port: start this one with Node::start"
     )]

@@ -194,9 +194,6 @@ async fn withdrawal(
 
 /// Has the endpoint of an admitted request respond.
 async fn serve(node: &Node, target: Target, mut request: Request) -> Response {
-    if let Some(preparation) = node.http().site.preparation(&target) {
-        preparation.await;
-    }
     let cause = request.header("traceparent").and_then(Mark::parse);
     match target {
         Target::Published {

@@ -77,16 +77,6 @@ impl Node {
         });
     }
 
-    /// Calls `prepare` with the name of the endpoint of each admitted HTTP request. If it returns a future, the request
-    /// waits for that.
-    pub fn before_endpoints<F>(&self, prepare: impl Fn(&str) -> Option<F> + Send + Sync + 'static)
-    where
-        F: Future<Output = ()> + Send + 'static,
-    {
-        let boxed = move |endpoint: &str| prepare(endpoint).map(|it| Box::pin(it) as _);
-        self.http().site.set_preparation(Arc::new(boxed));
-    }
-
     /// Lets `guard` decide about each HTTP request except messages. It gets the name of the endpoint, such as
     /// `/metrics/snapshot`, and returns the principal that makes the request, if it is known, or the refusal.
     ///

@@ -7,7 +7,6 @@ use std::sync::{Arc, RwLock};
 use crate::actors::mailbox::Mailbox;
 use crate::actors::node::Node;
 use crate::machine::sync::{read, write};
-use futures_core::future::BoxFuture;
 use runtime_core::ActorId;
 
 use crate::http::access::{Access, Guard};
@@ -17,7 +16,6 @@ use crate::http::request::{Method, Request, decode_component};
 use crate::http::response::Response;
 
 type Interceptor = dyn Fn(&Request) -> Option<Response> + Send + Sync;
-type Preparation = dyn Fn(&str) -> Option<BoxFuture<'static, ()>> + Send + Sync;
 
 /// An endpoint that takes some paths from all others.
 #[derive(Clone)]
@@ -34,7 +32,6 @@ pub(crate) struct Site {
     interceptor: RwLock<Option<Arc<Interceptor>>>,
     pub(crate) diversion: RwLock<Option<Diversion>>,
     guard: RwLock<Option<Arc<Guard>>>,
-    preparation: RwLock<Option<Arc<Preparation>>>,
 }
 
 /// The receiver of a request.
@@ -109,22 +106,10 @@ impl Site {
         guard.map_or(Ok(None), |guard| guard(access, endpoint, request))
     }
 
-    /// Sets the function that prepares for each admitted request.
-    pub(crate) fn set_preparation(&self, preparation: Arc<Preparation>) {
-        *write(&self.preparation) = Some(preparation);
-    }
-
-    /// Returns the work that must be done before a request reaches `target`.
-    pub(crate) fn preparation(&self, target: &Target) -> Option<BoxFuture<'static, ()>> {
-        let prepare = read(&self.preparation).clone()?;
-        prepare(&target.endpoint())
-    }
-
     /// Removes all endpoints.
     pub(crate) fn clear(&self) {
         drop(write(&self.interceptor).take());
         drop(write(&self.diversion).take());
-        drop(write(&self.preparation).take());
         let services = std::mem::take(&mut *write(&self.services));
         drop(services);
     }

@@ -16,7 +16,7 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 const BACKLOG: u32 = 500_000;
 
 /// A call of a [`Platform`] that has not ended.
-pub type IoFuture<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
+pub(crate) type IoFuture<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
 /// The surroundings of a node: a machine, or a simulation.
 pub trait Platform: Send + Sync {
@@ -76,11 +76,11 @@ impl Transport for TcpStream {
 
 /// This machine: plain TCP, its clock, randomness from the operating system.
 #[derive(Debug, Clone, Copy)]
-pub struct Machine;
+pub(crate) struct Machine;
 
 impl Machine {
     /// Listens on an address.
-    pub fn listen(address: SocketAddr) -> io::Result<TcpListener> {
+    pub(crate) fn listen(address: SocketAddr) -> io::Result<TcpListener> {
         let socket = if address.is_ipv4() {
             TcpSocket::new_v4()?
         } else {
@@ -92,14 +92,14 @@ impl Machine {
     }
 
     /// Accepts a connection that writes without delay.
-    pub async fn accept(listener: &TcpListener) -> io::Result<(TcpStream, SocketAddr)> {
+    pub(crate) async fn accept(listener: &TcpListener) -> io::Result<(TcpStream, SocketAddr)> {
         let (stream, peer) = listener.accept().await?;
         stream.set_nodelay(true)?;
         Ok((stream, peer))
     }
 
     /// Makes a connection that writes without delay.
-    pub async fn open(address: SocketAddr) -> io::Result<TcpStream> {
+    pub(crate) async fn open(address: SocketAddr) -> io::Result<TcpStream> {
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
         Ok(stream)

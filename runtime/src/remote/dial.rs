@@ -141,8 +141,7 @@ impl Peers {
                 warn!(
                     peer = %to,
                     "closing one of too many outgoing connections. If they are all needed, raise \
-                     {} and the limit on open files",
-                    peers.connections_setting
+                     --max_connections and the limit on open files"
                 );
             }
             peers.finish(&dialled, &batch, &end);

@@ -12,8 +12,8 @@ use runtime_core::libprocess::{Handshake, Proof};
 
 /// The first byte of an address without a port, as of unique local addresses.
 const ADDRESS_PREFIX: u128 = 0xfd << 120;
-/// The first four bytes of a key that needs a [`Proof`]. The keys of releases up to 1.13 are random, and have none.
-const SIGNED_PREFIX: u128 = 0x5349_474e;
+/// The first four bytes of each key.
+const KEY_PREFIX: u128 = 0x5349_474e;
 
 /// A node's secrets. They last until the node restarts, and never leave it.
 pub(crate) struct Identity {
@@ -63,7 +63,7 @@ impl Identity {
 /// Returns whether a handshake proves that a key is its sender's own.
 pub(super) fn is_proved(key: u128, proof: Option<&Proof>) -> bool {
     let Some(proof) = proof else {
-        return key >> 96 != SIGNED_PREFIX;
+        return false;
     };
     let (public_key, text) = (PublicKey::new(proof.public_key), signed_text(proof.dialled));
     key == key_of(&public_key)
@@ -75,16 +75,16 @@ fn signed_text(dialled: SocketAddr) -> String {
 }
 
 fn key_of(public_key: &[u8; 32]) -> u128 {
-    needing_proof(first_output(*public_key))
+    with_prefix(first_output(*public_key))
 }
 
-fn needing_proof(number: u128) -> u128 {
-    SIGNED_PREFIX << 96 | number >> 32
+fn with_prefix(number: u128) -> u128 {
+    KEY_PREFIX << 96 | number >> 32
 }
 
 /// Returns the key that stands in for a node's own at a forwarded address. Others can compute it, but nobody can prove it.
 pub(super) fn alias_key(key: u128, dialled: SocketAddr) -> u128 {
-    needing_proof(for_address(key, dialled))
+    with_prefix(for_address(key, dialled))
 }
 
 /// Derives a secret's token for one address. It reveals no other address's token.
@@ -133,7 +133,7 @@ mod tests {
         let to = ([10, 0, 0, 1], 7000).into();
         let handshake = Identity::new(1, true).handshake(to, 1, false);
         let (key, proof) = (handshake.key.unwrap(), handshake.proof.as_ref());
-        assert!(is_proved(key, proof) && !is_proved(key, None));
+        assert!(is_proved(key, proof) && !is_proved(key, None) && !is_proved(7, None));
         assert!(!is_proved(alias_key(key, to), proof) && !is_proved(alias_key(key, to), None));
     }
 

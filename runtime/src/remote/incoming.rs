@@ -3,8 +3,7 @@
 use std::future::poll_fn;
 use std::io;
 use std::io::ErrorKind::{BrokenPipe, ConnectionReset};
-use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::BytesMut;
@@ -32,9 +31,9 @@ use crate::remote::{Accepted, Origin, Reader};
 
 /// Time for which a client may go on sending after its last response. Closing earlier would reset
 /// the connection, and the client might not see the response.
-pub const LINGER_TIME: Duration = Duration::from_secs(2);
+pub(crate) const LINGER_TIME: Duration = Duration::from_secs(2);
 /// The response to a sender whose address is unknown or forged.
-pub const BAD_SENDER: &str = "The sender's address is not acceptable.";
+pub(crate) const BAD_SENDER: &str = "The sender's address is not acceptable.";
 /// Number of bytes to read at once.
 pub(crate) const READ_BYTES: usize = 16 << 10;
 /// Minimum time between two writes of responses to libprocess, which only discards them. A write for each message
@@ -52,7 +51,7 @@ enum End {
 }
 
 /// The reader of an accepted connection.
-pub struct Connection<'n, S> {
+pub(crate) struct Connection<'n, S> {
     node: &'n Node,
     socket: S,
     peer: Option<SocketAddr>,
@@ -71,11 +70,7 @@ pub struct Connection<'n, S> {
 
 impl<'n, S: Transport> Connection<'n, S> {
     /// Wraps an accepted socket. `peer` is `None` on a domain socket, which takes no messages.
-    pub fn new(node: &'n Node, socket: S, peer: Option<SocketAddr>, place: &'n mut Place) -> Self {
-        Self::placed(node, socket, peer, Some(place))
-    }
-
-    pub(crate) fn placed(
+    pub(crate) fn new(
         node: &'n Node,
         socket: S,
         peer: Option<SocketAddr>,
@@ -97,13 +92,13 @@ impl<'n, S: Transport> Connection<'n, S> {
 
     /// Ends the connection with a 403 at the first message that `check` refuses.
     #[must_use]
-    pub fn checked(self, check: MessageCheck<'n>) -> Self {
+    pub(crate) fn checked(self, check: MessageCheck<'n>) -> Self {
         Self { check, ..self }
     }
 
     /// Delivers messages until the connection ends. Returns true if another kind of request comes before: then the
     /// caller [takes the socket](Self::into_parts) or [rejects](Self::reject) the request.
-    pub async fn serve(&mut self) -> bool {
+    pub(crate) async fn serve(&mut self) -> bool {
         match self.read_messages().await {
             Ok(End::Http) => return true,
             Ok(End::Last) => self.close().await,
@@ -131,12 +126,12 @@ impl<'n, S: Transport> Connection<'n, S> {
     }
 
     /// Returns the socket, and the bytes that were read from it after the last message.
-    pub fn into_parts(self) -> (S, BytesMut) {
+    pub(crate) fn into_parts(self) -> (S, BytesMut) {
         (self.socket, self.buffer)
     }
 
     /// Responds with an error and closes the connection.
-    pub async fn reject(&mut self, status: u16, text: &str) {
+    pub(crate) async fn reject(&mut self, status: u16, text: &str) {
         self.refuse(status, text);
         self.close().await;
     }
@@ -379,19 +374,12 @@ impl<'n, S: Transport> Connection<'n, S> {
 
 /// Looks up a sender's address. Returns `None` if that fails, or if the address must match the
 /// connection's and does not.
-pub async fn sender(node: &Node, sender: &Peer, peer: SocketAddr) -> Option<Pid> {
+pub(crate) async fn sender(node: &Node, sender: &Peer, peer: SocketAddr) -> Option<Pid> {
     let pid = node.resolve_peer(sender).await.ok()?;
     (!node.peers().admission.requires_address_match || peer.ip() == pid.address.ip()).then_some(pid)
 }
 
-/// Delivers a message from another node. Returns the receiver's mailbox, or `None` if there is no
-/// such actor, or the message is a response.
-pub fn deliver(node: &Node, from: Pid, message: Incoming, peer: IpAddr) -> Option<Arc<Mailbox>> {
-    let envelope = Envelope::read(from, node.pid(message.to.clone()));
-    deliver_from(node, envelope, message, Origin::one_way(peer)).mailbox()
-}
-
-/// Like [`deliver`], for a message on any kind of connection.
+/// Delivers a message from another node.
 pub(crate) fn deliver_from(
     node: &Node,
     envelope: Envelope,
@@ -411,7 +399,7 @@ pub(crate) fn deliver_from(
 }
 
 /// Waits while a mailbox is full.
-pub async fn wait_for_room(node: &Node, mailbox: &Mailbox) {
+pub(crate) async fn wait_for_room(node: &Node, mailbox: &Mailbox) {
     if mailbox.is_full(node.limits()) {
         node.peers().totals.held_back.increment();
         node.room(&mailbox.pid).await;

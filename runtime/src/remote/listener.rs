@@ -17,13 +17,12 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Accepts connections from `next` for as long as the thread lives, within the node's limit. `serve` runs as a
 /// task for each, and is dropped if the connection loses its place.
-pub async fn accept<S: Transport>(
+pub(crate) async fn accept<S: Transport>(
     node: Node,
     next: impl AsyncFn() -> io::Result<(S, Option<SocketAddr>)>,
     serve: impl AsyncFn(S, Option<SocketAddr>, &mut Place) + Clone + 'static,
 ) {
     let places = &node.peers().accepted_places;
-    let setting = node.peers().connections_setting;
     let limit = places.limit();
     loop {
         if places.is_full() {
@@ -33,7 +32,7 @@ pub async fn accept<S: Transport>(
         match next().await {
             Ok((socket, peer)) => {
                 let Some((mut place, evicted)) = places.take(peer.map(|it| it.ip())) else {
-                    refuse(socket, setting).await;
+                    refuse(socket).await;
                     continue;
                 };
                 let serve = serve.clone();
@@ -44,7 +43,7 @@ pub async fn accept<S: Transport>(
                             client = peer.map(|it| it.ip().to_string()),
                             limit,
                             "connection limit reached: closing a connection of the client that has the most. \
-                             Raise {setting} and the limit on open files"
+                             Raise --max_connections and the limit on open files"
                         ),
                         () = serve(socket, peer, &mut place) => {}
                     }
@@ -59,13 +58,10 @@ pub async fn accept<S: Transport>(
 }
 
 /// Tells a client that there is no place for it. Waiting for its request would hold up the others.
-async fn refuse(mut socket: impl Transport, setting: &str) {
-    let text = format!(
-        "All connections are in use. Try again, or raise {setting} and the limit on open files of \
-         the server.\n"
-    );
+async fn refuse(mut socket: impl Transport) {
+    let text = "All connections are in use. Try again, or raise --max_connections and the limit on open files of the server.\n";
     let mut response = Vec::new();
-    write_response(503, &text, true, &mut response);
+    write_response(503, text, true, &mut response);
     // The buffer of a new socket has room, and it is closed in any case.
     let _ = socket.write_all(&response).await;
 }

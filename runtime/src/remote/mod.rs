@@ -55,10 +55,11 @@ pub(crate) use self::state::Peer;
 use self::table::Table;
 pub use self::view::PeerView;
 use crate::actors::hooks::CheckSenders;
-use crate::actors::node::{Node, Ports, Threads, WeakNode};
+use crate::actors::node::{Node, Threads, WeakNode};
 use crate::actors::records::{Drops, Flows, Place};
 use crate::machine::limits::Limits;
 use crate::machine::metrics::Counter;
+use crate::machine::metrics::registry::Registry;
 use crate::machine::open_files;
 use crate::machine::platform::Platform;
 use crate::machine::sync::lock;
@@ -71,14 +72,13 @@ pub struct Peers {
     identity: Identity,
     /// Weak, so that connections don't keep a node that nobody uses.
     node: OnceLock<WeakNode>,
-    /// Whether the node makes and accepts no handshakes, as earlier releases.
+    /// Whether the node makes and accepts no handshakes, as libprocess.
     is_one_way: AtomicBool,
     /// Whether the node accepts no handshakes of nodes without a port.
     requires_ports: AtomicBool,
     admission: Admission,
     limits: Limits,
     platform: Arc<dyn Platform>,
-    connections_setting: &'static str,
     threads: Arc<Threads>,
     drops: Arc<Drops>,
     table: Arc<Mutex<Table>>,
@@ -127,18 +127,19 @@ impl Origin {
 }
 
 impl Peers {
+    #[expect(clippy::too_many_arguments, reason = "the parts of a node")]
     pub(crate) fn new(
         address: SocketAddr,
         identity: Identity,
         admission: Admission,
         limits: &Limits,
-        ports: &Ports<'_>,
+        platform: &Arc<dyn Platform>,
+        metrics: &dyn Registry,
         threads: &Arc<Threads>,
         drops: &Arc<Drops>,
     ) -> Arc<Self> {
-        let metrics = ports.metrics;
         let limit = |by_open_files: fn() -> usize| {
-            let by_machine = ports.platform.has_threads().then(by_open_files);
+            let by_machine = platform.has_threads().then(by_open_files);
             limits.connections.min(by_machine.unwrap_or(usize::MAX))
         };
         let totals = Arc::new(Totals {
@@ -164,8 +165,7 @@ impl Peers {
             is_one_way: AtomicBool::new(false),
             requires_ports: AtomicBool::new(false),
             limits: limits.clone(),
-            platform: Arc::clone(&ports.platform),
-            connections_setting: ports.connections_setting,
+            platform: Arc::clone(platform),
             threads: Arc::clone(threads),
             drops: Arc::clone(drops),
             table,
@@ -281,7 +281,7 @@ impl Node {
         (self.peers().requires_ports).store(true, Ordering::Relaxed);
     }
 
-    /// Keeps a connection for each direction from now on, as Apache Mesos and earlier releases do. For tests.
+    /// Keeps a connection for each direction from now on, as Apache Mesos does. For tests.
     #[doc(hidden)]
     pub fn use_one_way_connections(&self) {
         self.peers().is_one_way.store(true, Ordering::Relaxed);

@@ -164,7 +164,7 @@ impl Places {
 }
 
 /// The place of one connection. Dropping it frees the place.
-pub struct Place {
+pub(crate) struct Place {
     places: Arc<Places>,
     client: Client,
     number: u64,

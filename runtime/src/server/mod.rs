@@ -41,7 +41,6 @@ pub(crate) enum Scope {
     /// The endpoints with these paths.
     #[cfg(feature = "http")]
     Only(&'static [&'static str]),
-    Messages,
 }
 
 #[cfg(feature = "http")]
@@ -51,7 +50,6 @@ impl Scope {
         match self {
             Self::All => App::new(node, None).await,
             Self::Only(paths) => App::new(node, Some(paths)).await,
-            Self::Messages => None,
         }
     }
 }
@@ -150,7 +148,7 @@ impl Server {
         }
         let certificate = socket.peer_certificate().map(Arc::new);
         let check = |message: &_| network.check_message(certificate.as_deref(), message);
-        let mut connection = Connection::placed(node, socket, peer, place).checked(&check);
+        let mut connection = Connection::new(node, socket, peer, place).checked(&check);
         if lacks_encryption {
             return connection.reject(426, PLAIN_REFUSED).await;
         }

@@ -5,35 +5,17 @@ mod attachments;
 mod config;
 
 use std::net::SocketAddr;
-use std::pin::Pin;
 use std::sync::Arc;
 
-pub(crate) use self::address::reachable;
+use self::address::reachable;
 use self::attachments::ToNode;
 pub use self::config::{NodeConfig, NodeError};
-use crate::actors::node::{Node, Parts, Ports};
+use crate::actors::node::{Node, Parts};
 use crate::machine::metrics::Metrics;
 use crate::machine::world::World;
 use crate::remote::{Admission, Identity};
 use crate::server::{Scope, serve};
 use crate::tls::{Tls, TlsError};
-
-/// A configuration for [`Node::start`]. The crate `runtime-actors` has another one than [`NodeConfig`].
-pub trait Start {
-    /// The result of starting.
-    type Started;
-
-    /// Starts a node.
-    fn start(self) -> Self::Started;
-}
-
-impl Start for NodeConfig {
-    type Started = Pin<Box<dyn Future<Output = Result<Node, NodeError>> + Send>>;
-
-    fn start(self) -> Self::Started {
-        Box::pin(start(self))
-    }
-}
 
 impl Node {
     /// Starts a node that listens on a port: inside [`run`](crate::run), any runtime of tokio, or a simulated host.
@@ -52,8 +34,28 @@ impl Node {
     /// # Errors
     ///
     /// If the address can't be listened on, or connections can't be encrypted as the environment asks for.
-    pub fn start<C: Start>(config: C) -> C::Started {
-        config.start()
+    pub async fn start(config: NodeConfig) -> Result<Self, NodeError> {
+        let (listen, threads) = (config.listen, config.http_threads);
+        let listen_error = |source| NodeError::Listen {
+            address: listen,
+            source,
+        };
+        let listener = config.world.listen(listen).await.map_err(listen_error)?;
+        let bound = listener.local_addr().map_err(listen_error)?;
+        let address = match config.advertise {
+            Some(address) if address.port() == 0 => SocketAddr::new(address.ip(), bound.port()),
+            Some(address) => address,
+            None if config.world.has_threads() => reachable(bound),
+            None => SocketAddr::new(listen.ip(), bound.port()),
+        };
+        let node = Self::create(config, address);
+        if let Some(tls) = node.attached().network.tls.clone()? {
+            tls.check_server()?;
+        }
+        #[cfg(feature = "http")]
+        crate::observe::install(&node);
+        serve(&node, listener, threads, Scope::All).map_err(listen_error)?;
+        Ok(node)
     }
 
     /// Creates a node [without a port](Self::without_port), for clients, workers and executors.
@@ -70,7 +72,7 @@ impl Node {
     pub fn offline_unencrypted() -> Self {
         let config = NodeConfig::new(([0, 0, 0, 0], 0).into());
         let address = config.listen;
-        Self::create_with(config, Ok(None), address, None)
+        Self::create_with(config, Ok(None), address)
     }
 
     fn offline_in(world: World, tls: Option<Arc<Tls>>) -> Self {
@@ -84,27 +86,22 @@ impl Node {
     /// Creates a node that doesn't listen, whatever addresses `config` has. Its actors can ask and link, and are
     /// reached by the nodes that it has a connection to. Its address is unique, and has the port 0.
     pub fn without_port(config: NodeConfig) -> Self {
-        Self::create(config, ([0, 0, 0, 0], 0).into(), None)
+        Self::create(config, ([0, 0, 0, 0], 0).into())
     }
 
-    /// Creates a node that doesn't listen yet. `ports` replace its own.
-    pub(crate) fn create(
-        mut config: NodeConfig,
-        address: SocketAddr,
-        ports: Option<Ports<'_>>,
-    ) -> Self {
+    /// Creates a node that doesn't listen yet.
+    fn create(mut config: NodeConfig, address: SocketAddr) -> Self {
         let tls = match config.tls.take() {
-            None if config.world.has_threads() && ports.is_none() => Tls::of_process(),
+            None if config.world.has_threads() => Tls::of_process(),
             tls => Ok(tls),
         };
-        Self::create_with(config, tls, address, ports)
+        Self::create_with(config, tls, address)
     }
 
     fn create_with(
         mut config: NodeConfig,
         tls: Result<Option<Arc<Tls>>, TlsError>,
         address: SocketAddr,
-        ports: Option<Ports<'_>>,
     ) -> Self {
         config.limits = config.limits.with_finite_times();
         let metrics = Metrics::new();
@@ -129,39 +126,11 @@ impl Node {
             },
             limits,
             filter,
-            metrics: metrics.clone(),
+            metrics,
+            platform: attached.network.clone(),
+            recorder: attached.recorder(),
             attached,
         };
-        let ports = ports.unwrap_or_else(|| Ports {
-            platform: parts.attached.network.clone(),
-            metrics: &metrics,
-            recorder: parts.attached.recorder(),
-            connections_setting: "--max_connections",
-        });
-        Self::assemble(parts, ports)
+        Self::assemble(parts)
     }
-}
-
-async fn start(config: NodeConfig) -> Result<Node, NodeError> {
-    let (listen, threads) = (config.listen, config.http_threads);
-    let listen_error = |source| NodeError::Listen {
-        address: listen,
-        source,
-    };
-    let listener = config.world.listen(listen).await.map_err(listen_error)?;
-    let bound = listener.local_addr().map_err(listen_error)?;
-    let address = match config.advertise {
-        Some(address) if address.port() == 0 => SocketAddr::new(address.ip(), bound.port()),
-        Some(address) => address,
-        None if config.world.has_threads() => reachable(bound),
-        None => SocketAddr::new(listen.ip(), bound.port()),
-    };
-    let node = Node::create(config, address, None);
-    if let Some(tls) = node.attached().network.tls.clone()? {
-        tls.check_server()?;
-    }
-    #[cfg(feature = "http")]
-    crate::observe::install(&node);
-    serve(&node, listener, threads, Scope::All).map_err(listen_error)?;
-    Ok(node)
 }

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The folders of `src`, the lowest first. Those of one layer may import each other.
-const LAYERS: [&[&str]; 9] = [
+const LAYERS: [&[&str]; 8] = [
     &["machine"],
     CORE,
     &["tls"],
@@ -13,7 +13,6 @@ const LAYERS: [&[&str]; 9] = [
     &["server"],
     &["start"],
     &["simulation"],
-    &["former_paths"],
 ];
 const CORE: &[&str] = &["actors", "remote"];
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use runtime::{
-    Actor, Context, Declaration, Handle, Node, NodeConfig, Pid, Placement, Request, RequestError,
-    World,
+    Actor, AskError, Context, Declaration, ExitReason, Handle, Node, NodeConfig, Pid, Placement,
+    Request, World,
 };
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
@@ -89,10 +89,10 @@ fn request(
     from: &Handle<Peer>,
     to: &Pid,
     request: impl Request<Response = Number>,
-) -> oneshot::Receiver<Result<Number, RequestError>> {
+) -> oneshot::Receiver<Result<Number, AskError>> {
     let (to, (sender, outcome)) = (to.clone(), oneshot::channel());
     from.call(move |_, context: &mut Context<'_, Peer>| {
-        context.request(&to, request, TIMEOUT, |_, response, _| {
+        context.ask(&to, request, TIMEOUT, |_, response, _| {
             sender.send(response).unwrap();
         });
     });
@@ -117,7 +117,7 @@ fn a_late_response_is_not_taken_for_the_next_one() {
     simulate(async |node, remote| {
         let asker = spawn(&node, "asker");
         let late = request(&asker, &remote, Echo(6)).await.unwrap();
-        assert_eq!(late, Err(RequestError::TimedOut(TIMEOUT)));
+        assert_eq!(late, Err(AskError::TimedOut(TIMEOUT)));
         let next = request(&asker, &remote, Echo(3)).await.unwrap();
         assert_eq!(next, Ok(Number(3)));
     });
@@ -128,21 +128,24 @@ fn a_request_fails_early_if_no_response_can_come() {
     simulate(async |node, remote| {
         let (asker, local) = (spawn(&node, "asker"), spawn(&node, "local"));
         let closed_port = Pid::new("peer", (remote.address.ip(), 1).into());
-        for to in [node.pid("nobody"), closed_port] {
+        for (to, reason) in [
+            (node.pid("nobody"), ExitReason::Unknown),
+            (closed_port, ExitReason::ConnectionLost),
+        ] {
             let outcome = request(&asker, &to, Double(1)).await.unwrap();
-            assert_eq!(outcome, Err(RequestError::Exited(to)));
+            assert_eq!(outcome, Err(AskError::Exited(to, reason)));
         }
 
         let pending = request(&asker, local.pid(), Echo(3));
         sleep(Duration::from_secs(1)).await;
         node.terminate(local.pid());
-        let exited = RequestError::Exited(local.pid().clone());
+        let exited = AskError::Exited(local.pid().clone(), ExitReason::Stopped);
         assert_eq!(pending.await.unwrap(), Err(exited));
 
         node.use_one_way_connections();
         let (offline, former) = (Node::offline(world(3)), asker.pid());
         let outcome = request(&spawn(&offline, "asker"), former, Double(1)).await;
-        assert_eq!(outcome.unwrap(), Err(RequestError::NoPort));
+        assert_eq!(outcome.unwrap(), Err(AskError::NoPort));
     });
 }
 

@@ -280,22 +280,6 @@ fn a_body_that_takes_long_to_write_holds_up_no_other_connection() {
 }
 
 #[test]
-fn a_request_waits_for_its_preparation() {
-    runtime::run(async {
-        let config = NodeConfig::new(([127, 0, 0, 1], 0).into());
-        let node = Node::start(config).await.unwrap();
-        let metrics = node.metrics().clone();
-        node.before_endpoints(move |endpoint| {
-            let prepared = metrics.counter("test/prepared");
-            (endpoint == "/metrics/snapshot").then_some(async move { prepared.increment() })
-        });
-        let response = exchange(&node, "GET /metrics/snapshot HTTP/1.0\r\n\r\n").await;
-        let metrics: serde_json::Value = serde_json::from_slice(&split(&response).1).unwrap();
-        assert_eq!(metrics["test/prepared"], 1.0);
-    });
-}
-
-#[test]
 fn libprocess_gets_a_response_for_each_message_of_a_quick_series() {
     runtime::run(async {
         let mut config = NodeConfig::new(([127, 0, 0, 1], 0).into());

@@ -3,9 +3,6 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
-
 /// Returns the crates, with their versions, that a package builds without its default features.
 fn crates(package: &str) -> BTreeSet<String> {
     let output = Command::new(env!("CARGO"))
@@ -46,20 +43,4 @@ fn a_framework_needs_neither_a_c_compiler_nor_the_client_of_zookeeper() {
         has("runtime") && !has("cc") && !has("zookeeper-client"),
         "{crates:?}"
     );
-}
-
-#[test]
-fn a_node_of_runtime_actors_takes_only_messages() {
-    use runtime_actors::{Node, NodeConfig};
-
-    runtime_actors::run(async {
-        let node = Node::start(NodeConfig::new(([127, 0, 0, 1], 0).into())).unwrap();
-        let mut socket = TcpStream::connect(node.address()).await.unwrap();
-        let request = b"GET /help HTTP/1.1\r\nHost: a\r\n\r\n";
-        socket.write_all(request).await.unwrap();
-        let mut response = String::new();
-        socket.read_to_string(&mut response).await.unwrap();
-        assert!(response.starts_with("HTTP/1.1 404 "), "{response}");
-        assert!(response.ends_with("only takes messages.\n"), "{response}");
-    });
 }

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use thiserror::Error;
 
 /// Error returned when a text can't be decoded.
@@ -17,74 +18,25 @@ pub enum PercentError {
 
 /// Decodes each `%XX`. Doesn't change `+`.
 pub fn decode(text: &str) -> Result<Cow<'_, str>, PercentError> {
-    if !text.contains('%') {
-        return Ok(Cow::Borrowed(text));
+    let is_escape = |rest: &str| matches!(rest.as_bytes(), [high, low, ..] if high.is_ascii_hexdigit() && low.is_ascii_hexdigit());
+    if !text.split('%').skip(1).all(is_escape) {
+        return Err(PercentError::BadEscape(text.to_owned()));
     }
-    let mut decoded = Vec::with_capacity(text.len());
-    let mut bytes = text.bytes();
-    while let Some(byte) = bytes.next() {
-        if byte != b'%' {
-            decoded.push(byte);
-            continue;
-        }
-        let high = bytes.next().and_then(hex_digit);
-        let low = bytes.next().and_then(hex_digit);
-        match (high, low) {
-            (Some(high), Some(low)) => decoded.push(high << 4 | low),
-            _ => return Err(PercentError::BadEscape(text.to_owned())),
-        }
-    }
-    String::from_utf8(decoded)
-        .map(Cow::Owned)
-        .map_err(|_| PercentError::NotUtf8(text.to_owned()))
+    (percent_decode_str(text).decode_utf8()).map_err(|_| PercentError::NotUtf8(text.to_owned()))
 }
 
-/// Encodes a part of a URL as Apache Mesos does: reserved, unsafe and control characters, and
-/// characters that are not ASCII.
+/// Encodes a part of a URL as Apache Mesos does.
 pub fn encode(text: &str) -> String {
-    let mut out = Vec::with_capacity(text.len());
-    encode_if(
-        text,
-        |byte| !(0x20..=0x7e).contains(&byte) || RESERVED.contains(&byte),
-        &mut out,
-    );
-    String::from_utf8_lossy(&out).into_owned()
-}
-
-const RESERVED: &[u8] = b"$&+,/:;=?@ \"<>#%{}|\\^~[]`";
-
-/// Appends `text` to `out` and encodes the bytes for which `unsafe_byte` returns true.
-pub(crate) fn encode_if(text: &str, unsafe_byte: impl Fn(u8) -> bool, out: &mut Vec<u8>) {
-    for byte in text.bytes() {
-        if unsafe_byte(byte) {
-            encode_byte(byte, out);
-        } else {
-            out.push(byte);
-        }
-    }
-}
-
-/// Appends the escape of a byte.
-pub(crate) fn encode_byte(byte: u8, out: &mut Vec<u8>) {
-    out.extend_from_slice(&[b'%', upper_hex(byte >> 4), upper_hex(byte & 0xf)]);
-}
-
-fn upper_hex(digit: u8) -> u8 {
-    if digit < 10 {
-        b'0' + digit
-    } else {
-        b'A' - 10 + digit
-    }
-}
-
-/// Returns the value of a hexadecimal digit.
-pub(crate) fn hex_digit(byte: u8) -> Option<u8> {
-    match byte {
-        b'0'..=b'9' => Some(byte - b'0'),
-        b'a'..=b'f' => Some(byte - b'a' + 10),
-        b'A'..=b'F' => Some(byte - b'A' + 10),
-        _ => None,
-    }
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b'!')
+        .remove(b'\'')
+        .remove(b'(')
+        .remove(b')')
+        .remove(b'*')
+        .remove(b'-')
+        .remove(b'.')
+        .remove(b'_');
+    utf8_percent_encode(text, ESCAPED).to_string()
 }
 
 #[cfg(test)]

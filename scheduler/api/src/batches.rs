@@ -193,14 +193,6 @@ fn submission(call: &Call<'_>) -> Result<Submission, Error> {
         .find(|it| it.name.is_within(name) && !it.is_removed)
     {
         None => Ok(submission),
-        Some(it) if it.name == *name && it.spec().task.labels.contains_key(model::batch::LABEL) => {
-            Err(Error::new(
-                409,
-                format!(
-                    "'{name}' exists already. Give another --name, or first run `mesos remove {name}`"
-                ),
-            ))
-        }
         Some(_) => Err(Error::new(
             409,
             format!("'{name}' is a service or job, or a group of them. Give another --name"),

@@ -104,7 +104,10 @@ impl Call<'_> {
         self.require_operator()?;
         let tasks = self.state.workloads.values().flat_map(|it| it.tasks());
         let agents = tasks.flat_map(|it| {
-            let name = it.agent.attributes.get(task_names::machine::ATTRIBUTE);
+            let name = it
+                .agent
+                .attributes
+                .get(extensions::machine_names::ATTRIBUTE);
             [&it.agent.host]
                 .into_iter()
                 .chain(name)

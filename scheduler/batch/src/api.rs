@@ -142,7 +142,7 @@ pub enum Wait {
     NoMaster,
     /// The master refuses the team's framework, for this reason.
     Refused(String),
-    /// The master doesn't confine the team's framework. It is older than 1.14, or lacks `--team_frameworks`.
+    /// The master doesn't confine the team's framework. It lacks `--team_frameworks`.
     Unconfined,
     /// A new leader asks the agents for what has run.
     Recovering,
@@ -351,7 +351,7 @@ impl fmt::Display for Wait {
         match self {
             Self::NoMaster => f.write_str("the scheduler has no master"),
             Self::Refused(reason) => write!(f, "the master refuses the team's batches: {reason}"),
-            Self::Unconfined => f.write_str("the masters need release 1.14, and --team_frameworks"),
+            Self::Unconfined => f.write_str("the masters need --team_frameworks"),
             Self::Recovering => f.write_str("a new scheduler asks the agents for what has run"),
             Self::VariablesLost => {
                 f.write_str("the values of --env were lost: remove it, and submit it again")

@@ -85,47 +85,25 @@ pub fn find(path: &Path, name: &str) -> io::Result<Option<Record>> {
     Ok(None)
 }
 
-/// Parses a log that arrives in parts, and may still grow.
-#[derive(Debug, Default)]
-pub struct Parser {
-    has_head: bool,
-    unparsed: String,
-}
-
-impl Parser {
-    /// Takes the next part, and returns the records that it completes.
-    ///
-    /// # Errors
-    ///
-    /// If the log has another format, or a damaged line.
-    pub fn push(&mut self, part: &str) -> Result<Vec<Record>, &'static str> {
-        self.unparsed.push_str(part);
-        if !self.has_head {
-            if HEAD.starts_with(&self.unparsed) {
-                return Ok(Vec::new());
-            }
-            let rest = self.unparsed.strip_prefix(HEAD);
-            self.unparsed = rest
-                .ok_or("The batch's log has the format of another release")?
-                .to_owned();
-            self.has_head = true;
-        }
-        let end = self.unparsed.rfind('\n').map_or(0, |it| it + 1);
-        let whole = self.unparsed.drain(..end);
-        let records: Option<_> = whole.as_str().lines().map(Record::parse).collect();
-        records.ok_or("The batch's log is damaged")
-    }
+/// Parses a whole log. A last line without its end is left out.
+///
+/// # Errors
+///
+/// If the log has another format, or a damaged line.
+pub fn parse(log: &str) -> io::Result<Vec<Record>> {
+    let lines = (log.strip_prefix(HEAD))
+        .ok_or_else(|| io::Error::other("the log has the format of another release"))?;
+    let whole = lines
+        .split_inclusive('\n')
+        .filter_map(|line| line.strip_suffix('\n'));
+    let records: Option<_> = whole.map(Record::parse).collect();
+    records.ok_or_else(|| io::Error::other("the log is damaged"))
 }
 
 impl Record {
     /// Returns the command's name, such as `build-7`.
     pub fn name(&self) -> &str {
         &self.name
-    }
-
-    /// Returns a text that differs for each run of each command.
-    pub fn key(&self) -> &str {
-        self.run.as_ref().map_or(&self.name, |it| &it.task)
     }
 
     /// Returns its last task, unless that was lost or an earlier release has run it.
@@ -285,9 +263,8 @@ mod tests {
         std::fs::write(&file, format!("{HEAD}{line}a-b-8\tfini")).unwrap();
         let mut record = find(file.path(), "7").unwrap().unwrap();
         assert_eq!(record.to_string(), line);
-        let (mut parser, text) = (Parser::default(), std::fs::read_to_string(&file).unwrap());
-        let parsed = text.split("").flat_map(|it| parser.push(it).unwrap());
-        assert!(parsed.eq([record.clone()]));
+        let text = std::fs::read_to_string(&file).unwrap();
+        assert_eq!(parse(&text).unwrap(), [record.clone()]);
         assert_eq!(
             model::sandbox::path(&record.task().unwrap()),
             "/frameworks/F/executors/shared-1/runs/latest/tasks/a-b-7.9"

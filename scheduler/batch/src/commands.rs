@@ -22,7 +22,7 @@ use tracing::warn;
 
 use self::agents::{Agents, Trust};
 pub use self::image::ImageLookup;
-pub(crate) use self::job::{Job, JobResult};
+pub(crate) use self::job::{Job, JobResult, StoredResult};
 pub use self::job::{MAX_CRASHES, MAX_REPEATS};
 use self::launch::Launch;
 pub use self::list::{ListError, OtherCommands};
@@ -67,9 +67,6 @@ pub struct Commands {
     /// The digest of `--image`.
     #[serde(default, skip_serializing_if = "ImageLookup::is_pending")]
     pub image: ImageLookup,
-    /// The run of its job for which a detached batch of release 1.13 has last worked.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    job_run: Option<u64>,
     /// Number of commands with a result.
     done: usize,
     /// Number of those that have failed.
@@ -111,10 +108,6 @@ pub struct Terminal {
     pub hints: Hints,
     /// `--only-output`.
     pub shows_only_output: bool,
-    /// A copy to read in place of the file of `--commands` or `--each-line`.
-    pub input: Option<std::path::PathBuf>,
-    /// The number of its job's run, in a detached batch of release 1.13.
-    pub job_run: Option<u64>,
 }
 
 /// The life of a batch in one process.

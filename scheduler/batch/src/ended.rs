@@ -121,6 +121,15 @@ impl Circumstances {
         }
     }
 
+    /// Returns those that a state file has for an end. Its earlier formats lack them, or lack the exit code.
+    pub fn stored(stored: Option<Self>, end: &Ended) -> Self {
+        let mut known = stored.unwrap_or_else(|| Self::unknown(end));
+        if let Ended::Failed { message, .. } = end {
+            known.exit_code = stored_exit_code(known.exit_code, message);
+        }
+        known
+    }
+
     /// Reads them from the status that has reported `end`.
     pub fn of(end: &Ended, status: &TaskStatus, framework: &str) -> Self {
         let executor = status.executor_id.as_ref().map(|id| &id.value);
@@ -163,7 +172,7 @@ pub fn is_end_without_details(status: &TaskStatus) -> bool {
 }
 
 /// Returns the stored exit code of a failure. Releases up to 1.14 have stored only the message.
-pub(crate) fn exit_code(stored: Option<u8>, message: &str) -> Option<u8> {
+pub(crate) fn stored_exit_code(stored: Option<u8>, message: &str) -> Option<u8> {
     stored.or_else(|| Details::from_words(message).failure_code())
 }
 

@@ -12,6 +12,8 @@ const MAX_FILE_BYTES: usize = 1 << 20;
 pub(crate) const UNSET: &str =
     "has a $NAME that is not set, and so becomes empty. Put a value with '$' in single quotes";
 
+const NO_ASSIGNMENT: &str = "write NAME=VALUE, or begin a comment with '#'";
+
 /// The reason why a file can't be used: a line, and a sentence that quotes no value.
 pub(crate) type LineError = (usize, String);
 
@@ -20,6 +22,26 @@ pub(crate) type LineError = (usize, String);
 pub(crate) fn read(
     bytes: &[u8],
     outer: &[&Variables],
+    found: &mut Variables,
+    report: &Report,
+) -> Result<bool, LineError> {
+    parse(bytes, Some(outer), found, report)
+}
+
+/// Returns the variables of a service file's `env_file`. Its references stay, since the scheduler replaces them.
+///
+/// # Errors
+///
+/// The number of the first line that can't be used, and the cause.
+pub fn read_env_file(bytes: &[u8]) -> Result<Variables, LineError> {
+    let mut found = Variables::new();
+    parse(bytes, None, &mut found, &Report::default())?;
+    Ok(found)
+}
+
+fn parse(
+    bytes: &[u8],
+    outer: Option<&[&Variables]>,
     found: &mut Variables,
     report: &Report,
 ) -> Result<bool, LineError> {
@@ -81,7 +103,7 @@ fn decode(bytes: &[u8]) -> Result<String, LineError> {
 fn check(name: &str, value: &str) -> Result<(), String> {
     let is_in_name = |it: char| it.is_alphanumeric() || "_.-[]".contains(it);
     if name.is_empty() || !name.chars().all(is_in_name) {
-        Err("write NAME=VALUE, or begin a comment with '#'".to_owned())
+        Err(NO_ASSIGNMENT.to_owned())
     } else if value.contains('\0') {
         Err(format!("{name} is not UTF-8: save the file as UTF-8"))
     } else {
@@ -89,9 +111,38 @@ fn check(name: &str, value: &str) -> Result<(), String> {
     }
 }
 
+/// Refuses an unquoted value that a word processor has changed.
+fn check_typed(value: &str) -> Result<(), String> {
+    if value.starts_with(['“', '‘', '„']) || value.contains(['\u{a0}', '\u{200b}', '\u{feff}'])
+    {
+        return Err(
+            "has a curly quote or an invisible character: type it again, or put it in quotes"
+                .to_owned(),
+        );
+    }
+    Ok(())
+}
+
+/// Turns `$$` into `$`, and leaves `${NAME}`. Refuses any other `$` that Compose would replace.
+fn keep_references(written: &str) -> Result<String, String> {
+    let is_in_name = |character: char| character.is_ascii_alphanumeric() || character == '_';
+    let parts: Vec<&str> = written.split("$$").collect();
+    for rest in parts.iter().flat_map(|part| part.split('$').skip(1)) {
+        let is_replaced = match rest.strip_prefix('{') {
+            Some(name) => !name.trim_start_matches(is_in_name).starts_with('}'),
+            None => rest.starts_with(|first: char| is_in_name(first) && !first.is_ascii_digit()),
+        };
+        if is_replaced {
+            return Err("has a '$' that is not replaced here: write the value itself, or put it in single quotes".to_owned());
+        }
+    }
+    Ok(parts.join("$"))
+}
+
 struct Parser<'a> {
     rest: &'a str,
-    outer: &'a [&'a Variables],
+    /// The variables around a Compose project. `None` if references stay as they are.
+    outer: Option<&'a [&'a Variables]>,
     found: &'a mut Variables,
     report: &'a Report,
     has_unset: bool,
@@ -123,7 +174,8 @@ impl<'a> Parser<'a> {
             Some(self.value().map_err(|it| format!("the value {it}"))?)
         } else {
             self.rest = rest;
-            let value = look_up(self.outer, name).cloned();
+            let outer = self.outer.ok_or(NO_ASSIGNMENT)?;
+            let value = look_up(outer, name).cloned();
             self.report.spend(value.as_ref().map_or(0, String::len))?;
             value
         };
@@ -139,12 +191,16 @@ impl<'a> Parser<'a> {
             self.quoted('"')?
         } else {
             let line = self.rest_of_line();
-            line.split_once(" #")
-                .map_or(line, |it| it.0)
-                .trim_end()
-                .to_owned()
+            let value = line.split_once(" #").map_or(line, |(value, _)| value);
+            if self.outer.is_none() {
+                check_typed(value)?;
+            }
+            value.trim_end().to_owned()
         };
-        let scopes = [self.outer, &[&*self.found]].concat();
+        let Some(outer) = self.outer else {
+            return keep_references(&written);
+        };
+        let scopes = [outer, &[&*self.found]].concat();
         let result = interpolate(&written, &scopes, self.report)?;
         self.has_unset |= !result.unset.is_empty();
         Ok(result.text)
@@ -178,5 +234,55 @@ impl<'a> Parser<'a> {
             }
         }
         Err("has a quote that is not closed".to_owned())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parsed(text: &str) -> Result<String, String> {
+        let variables = read_env_file(text.as_bytes())
+            .map_err(|(line, cause)| format!("line {line}: {cause}"))?;
+        Ok(variables.iter().fold(String::new(), |all, (name, value)| {
+            all + name + "<" + value + ">"
+        }))
+    }
+
+    #[test]
+    fn values_are_read_as_compose_reads_them() {
+        for (text, expected) in [
+            (
+                "\u{feff}# note\r\n\r\n  A = b c \r\nexport B=\r\nexported=1",
+                "A<b c>B<>exported<1>",
+            ),
+            ("A=b#c=d # note\nC=it's \\n", "A<b#c=d>C<it's \\n>"),
+            (r#"A="a # \"b\"\n\\ \d" # note"#, "A<a # \"b\"\n\\ \\d>"),
+            (
+                "A=' $B \\n \\' '\nB=\"one\n# two\n\"",
+                "A< $B \\n ' >B<one\n# two\n>",
+            ),
+            ("A=${DB_HOST}:$$1\nB=\"\\$C\"", "A<${DB_HOST}:$1>B<$C>"),
+        ] {
+            assert_eq!(parsed(text).unwrap(), expected);
+        }
+    }
+
+    #[test]
+    fn a_doubtful_line_is_refused_with_its_number() {
+        for line in [
+            "B",
+            "set B=c",
+            "=c",
+            "B='c",
+            "B=\"c\"d",
+            "B=“c”",
+            "B=c\0",
+            "B=$A",
+            "B=\"${A:-c}\"",
+        ] {
+            let error = parsed(&format!("A=1\n{line}\n")).unwrap_err();
+            assert!(error.starts_with("line 2: "), "{line}: {error}");
+        }
     }
 }

@@ -29,6 +29,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
+pub use dotenv::read_env_file;
 pub use load::is_compose;
 pub use origins::Origins;
 pub use project::Project;

@@ -107,9 +107,6 @@ pub struct Report {
     /// For each port, the addresses to which it has been unable to connect for some seconds.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub failing: BTreeMap<PublishedPort, BTreeMap<String, ConnectFailure>>,
-    /// The ports that it should serve, and is too old for. The scheduler adds them.
-    #[serde(skip)]
-    pub unsupported: BTreeSet<PublishedPort>,
     /// The lists that it has confirmed. The scheduler adds them.
     #[serde(skip)]
     pub lists: OrdMap<PublishedPort, Arc<[String]>>,
@@ -170,17 +167,6 @@ impl ProxyConfig {
 }
 
 impl Report {
-    /// Adds the ports that were kept from a proxy of release 1.12 on `machine`. Like a port that is taken, they hold up no
-    /// rollout, and show in the status.
-    pub fn add_unsupported(&mut self, machine: &str) {
-        for (port, list) in self.lists.iter().filter(|(port, _)| !port.is_plain()) {
-            self.ports.insert(*port, None);
-            if !port.is_local() || list.iter().any(|it| is_for_machine(it, machine)) {
-                self.unsupported.insert(*port);
-            }
-        }
-    }
-
     /// Returns whether a port has addresses, and the proxy can connect to none of them.
     fn reaches_none(&self, port: PublishedPort) -> bool {
         let (Some(list), Some(failing)) = (self.lists.get(&port), self.failing.get(&port)) else {

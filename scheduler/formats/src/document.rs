@@ -9,6 +9,7 @@ mod yaml;
 
 use std::hash::{DefaultHasher, Hasher as _};
 
+use runtime_core::text_file::TextFile;
 use serde_json::Value;
 use thiserror::Error;
 
@@ -102,20 +103,8 @@ fn decode(bytes: &[u8]) -> Result<String, SyntaxError> {
     if bytes.len() > MAX_DOCUMENT_BYTES {
         return error(1, format!("is larger than {MAX_DOCUMENT_BYTES} bytes"));
     }
-    if bytes.contains(&0) {
-        return error(1, "is UTF-16 or binary: save it as UTF-8");
-    }
-    match str::from_utf8(bytes) {
-        Ok(text) => {
-            let text = text.trim_start_matches('\u{feff}');
-            Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
-        }
-        Err(cause) => {
-            let valid = bytes.iter().take(cause.valid_up_to());
-            let line = valid.filter(|byte| **byte == b'\n').count() + 1;
-            error(line, "is not UTF-8: save the file as UTF-8")
-        }
-    }
+    let text = TextFile::decode(bytes).into_text();
+    text.or_else(|cause| error(cause.number(), "is not UTF-8: save the file as UTF-8"))
 }
 
 /// The line of each value, by the hash of its path. The paths would take more memory than the values.

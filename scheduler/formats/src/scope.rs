@@ -100,22 +100,4 @@ impl<'a> Scope<'a> {
             format!("{it}/{nearest}").parse().ok()
         })
     }
-
-    /// Reads an item of `after`. Earlier releases took each name as a full one, and so it stays if it
-    /// `had_effect` then.
-    pub(crate) fn after(
-        own: Option<&Name>,
-        field: &Field<'_>,
-        exists: impl Fn(&Name) -> bool,
-        had_effect: impl Fn(&Name) -> bool,
-    ) -> Option<Name> {
-        let (written, nearest) = (field.name()?, Self::nearest(own, field, exists)?);
-        if nearest == written || !had_effect(&written) {
-            return Some(nearest);
-        }
-        field.warn(format!(
-            "names '/{written}': write '{nearest}' if you mean that"
-        ));
-        Some(written)
-    }
 }

@@ -49,9 +49,6 @@ use instances::{finished_instance, tasks};
 use runs::{result_word, run, trigger};
 use summaries::{advice, job_summary, obstacle_summary, service_summary, waiting_summary};
 
-/// The label of a job that runs a detached batch.
-pub const BATCH_LABEL: &str = model::batch::LABEL;
-
 /// The state of a service or job.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -60,8 +57,6 @@ pub struct Status {
     pub name: String,
     /// Whether it is a job.
     pub is_job: bool,
-    /// The value of a job's [`BATCH_LABEL`].
-    pub batch: Option<String>,
     /// The numbers of a job's runs that are due or in progress.
     pub active_runs: Vec<u64>,
     /// Whether it is a job none of whose runs has a task.
@@ -280,7 +275,6 @@ impl Status {
             is_rebalancing: workload.rebalance.is_some(),
             name: workload.name.to_string(),
             is_job: spec.job().is_some(),
-            batch: spec.job().and(spec.task.labels.get(BATCH_LABEL)).cloned(),
             active_runs: workload.runs.active.iter().map(|it| it.number).collect(),
             is_idle: spec.job().is_some() && workload.tasks().next().is_none(),
             summary,

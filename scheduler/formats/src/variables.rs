@@ -119,14 +119,8 @@ impl Variables {
             if let Some(keys) = definition.as_object_mut().filter(|_| is_short) {
                 keys.retain(|key, _| !is_extension(key));
             }
-            // A file of an earlier release may have `${{` in a command, but none of these keys.
-            let is_new = is_short
-                && ["files", "uses"]
-                    .iter()
-                    .any(|it| document.get(it).is_some());
             for_each_text(&path, &mut definition, &mut |at, text| {
-                let is_image = is_short && at.strip_prefix(&path) == Some("/image");
-                let (findings, result) = match self.is_in_use || is_new || is_image {
+                let (findings, result) = match self.is_in_use || is_short {
                     true => (&mut mistakes, self.replace(text)),
                     false => (&mut expanded.warnings, Err(not_replaced())),
                 };

@@ -37,23 +37,13 @@ pub type Lists = BTreeMap<PublishedPort, Vec<String>>;
 /// A proxy's first answer on a connection.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Introduction {
-    /// The lists that it has. Earlier releases don't send them.
-    #[serde(default)]
+    /// The lists that it has.
     pub(crate) lists: Lists,
     /// The release of its program.
-    #[serde(default = "default_release")]
     pub(crate) release: String,
-    /// Whether it has UDP and loopback ports. A proxy of release 1.12 would refuse lists with such a port.
-    #[serde(default)]
+    /// Without these two, a scheduler of release 1.15 withholds UDP, loopback and direct ports.
     pub(crate) has_all_ports: bool,
-    /// Whether it has the IPv6 side of ports with `mode: host`. A proxy of release 1.14 would refuse those.
-    #[serde(default)]
     pub(crate) has_direct_ports: bool,
-}
-
-/// Returns the number of all releases whose proxies send none.
-fn default_release() -> String {
-    "1.12.0".to_owned()
 }
 
 /// Signs or verifies the lines of one connection, in their order.

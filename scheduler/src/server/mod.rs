@@ -43,7 +43,7 @@ use arc_swap::ArcSwap;
 use daemon::flags::{Flags, ZkUrl};
 use daemon::store::MemoryStore;
 use daemon::{Chassis, Common, ExitReason, Profile};
-use daemon_log::{Contents as _, Copier, LocalCopy, LogError, ZooKeeperLog};
+use journal::{Contents as _, Copier, LocalCopy, LogError, ZooKeeperLog};
 use model::acls::Acls;
 use runtime::http::Access;
 use runtime::{Node, Placement, World};

@@ -14,7 +14,7 @@ use client::http_client::ContentType;
 use client::login::Login;
 use daemon::flags::{Flag, Flags, MasterLocator, Program, Secret, ZkUrl};
 use daemon::{Authentication, Common, CredentialsFile};
-use daemon_log::Contents as _;
+use journal::Contents as _;
 use messages::v1::framework_info::{Capability, capability::Type};
 use messages::v1::{FrameworkInfo, Label, Labels};
 use model::{FrameworkId, Role};

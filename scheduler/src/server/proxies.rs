@@ -5,10 +5,11 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use backon::{BackoffBuilder as _, ExponentialBuilder};
 use model::TaskId;
 use runtime::http::{Responder, Response};
 use runtime::{Context, Node, Pid, Socket, local_message};
-use scheduler_core::proxy::{ProxyRelease, PublishedPort, Report, Routing};
+use scheduler_core::proxy::{ProxyRelease, Report, Routing};
 use tokio::io::{AsyncWriteExt as _, BufReader};
 use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
@@ -139,7 +140,11 @@ impl Proxies {
 
 impl Link {
     async fn run(mut self) {
-        let (mut delay, started) = (FIRST_RETRY, Instant::now());
+        let backoff = ExponentialBuilder::new()
+            .with_min_delay(FIRST_RETRY)
+            .with_max_delay(LAST_RETRY)
+            .without_max_times();
+        let (mut delays, started) = (backoff.build(), Instant::now());
         loop {
             if let Err(error) = self.stream().await
                 && (self.report.as_ref())
@@ -147,10 +152,9 @@ impl Link {
             {
                 warn!(proxy = self.address, %error, "no connection to a proxy");
                 self.pass_on(None);
-                delay = FIRST_RETRY;
+                delays = backoff.build();
             }
-            sleep(delay).await;
-            delay = LAST_RETRY.min(delay * 2);
+            sleep(delays.next().unwrap_or(LAST_RETRY)).await;
         }
     }
 
@@ -159,29 +163,22 @@ impl Link {
         let (mut connection, mut signer, introduction) =
             timeout(ANSWER_TIMEOUT, self.connect()).await??;
         let mut inherited = introduction.lists;
-        let has_all_ports = introduction.has_all_ports;
-        let knows = |port: PublishedPort| {
-            port.is_plain() || (has_all_ports && (introduction.has_direct_ports || !port.is_direct))
-        };
         let (mut has_changed, mut sent) = (true, Routing::default());
         loop {
             let line = match has_changed {
                 true => {
                     let json;
-                    (sent, json) = self.next_lists(&mut inherited, knows);
+                    (sent, json) = self.next_lists(&mut inherited);
                     signer.sign(&json)
                 }
                 false => signer.sign(""),
             };
             let answer = ask(&mut connection, &line, MAX_LINE_BYTES);
             let answer = timeout(ANSWER_TIMEOUT, answer).await??;
-            let mut report = Report {
+            let report = Report {
                 lists: sent.lists.clone(),
                 ..serde_json::from_str(&answer)?
             };
-            if !has_all_ports {
-                report.add_unsupported(self.host_and_port().0);
-            }
             self.pass_on(Some(report));
             has_changed = match timeout(REPORT_INTERVAL, self.lists.changed()).await {
                 Ok(changed) => changed.map(|()| true).map_err(io::Error::other)?,
@@ -190,19 +187,11 @@ impl Link {
         }
     }
 
-    /// Returns the latest lists, also as JSON with the `inherited` addresses that are still kept. The JSON for an
-    /// outdated proxy has only the ports that it can parse.
-    fn next_lists(
-        &mut self,
-        inherited: &mut Lists,
-        knows: impl Fn(PublishedPort) -> bool,
-    ) -> (Routing, Arc<str>) {
+    /// Returns the latest lists, also as JSON with the `inherited` addresses that are still kept.
+    fn next_lists(&mut self, inherited: &mut Lists) -> (Routing, Arc<str>) {
         let (routing, mut json) = self.lists.borrow_and_update().clone();
-        if !routing.lists.keys().all(|port| knows(*port))
-            || (!inherited.is_empty() && routing.kept.is_some())
-        {
-            let mut lists = routing.lists_with(inherited);
-            lists.retain(|port, _| knows(*port));
+        if !inherited.is_empty() && routing.kept.is_some() {
+            let lists = routing.lists_with(inherited);
             json = serde_json::json!(lists).to_string().into();
         }
         (routing, json)

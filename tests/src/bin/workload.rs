@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::path::PathBuf;
 
-use actors::framework::{Driver, Room, Scheduler, command_task, run};
+use actors::framework::{Driver, Needs, Room, Scheduler, TaskSpec, run};
 use actors::messages::v1::framework_info::{Capability, capability};
 use actors::messages::v1::offer::{Operation, operation};
 use actors::messages::v1::task_status::Reason;
@@ -149,7 +149,8 @@ impl Scheduler for Workload {
                 self.next_task(self.launched + tasks.len(), short + tasks.len())
             {
                 let command = format!("echo ran >> {}/{id}; {command}", self.folder.display());
-                let task = command_task(&id, &command, "cpus:0.1;mem:32", &mut room);
+                let needs: Needs = "cpus:0.1;mem:32".parse().unwrap();
+                let task = TaskSpec::new(needs).command(&command).place(&id, &mut room);
                 let Some(task) = task else { break };
                 tasks.push(task);
             }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use daemon_log::{Contents, LogError, Stamp, Subject};
+use journal::{Contents, LogError, Stamp, Subject};
 use prost::Message;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use daemon::flags::ZkUrl;
-use daemon_log::LogError;
+use journal::LogError;
 use tracing::warn;
 
 use crate::ensemble::OpenError;

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use daemon::flags::ZkUrl;
 use daemon::store::MemoryStore;
-use daemon_log::{LocalCopy, ZooKeeperLog};
+use journal::{LocalCopy, ZooKeeperLog};
 
 use self::entries::Export;
 pub(crate) use self::entries::Write;

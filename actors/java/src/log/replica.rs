@@ -9,7 +9,7 @@ use std::thread;
 use std::time::Duration;
 
 use bytes::Bytes;
-use daemon_log::{Contents as _, Follower, LogError};
+use journal::{Contents as _, Follower, LogError};
 use thiserror::Error;
 use tokio::runtime::Handle;
 use tokio::sync::{Mutex as AsyncMutex, oneshot};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use daemon_log::{Compaction, LogError, Position};
+use journal::{Compaction, LogError, Position};
 use messages::v1::MasterInfo;
 use prost::Message as _;
 use thiserror::Error;
@@ -41,7 +41,7 @@ impl From<LogError> for WriteError {
 /// The writer that has taken over a log last. After a write has failed or was cancelled, the log may or
 /// may not have it, so the writer must be dropped. Only a [`Refusal`] leaves it usable.
 pub(crate) struct Writer {
-    stored: Arc<dyn daemon_log::Log>,
+    stored: Arc<dyn journal::Log>,
     entries: Entries,
     compaction: Compaction,
     /// The task that stores a snapshot, and returns its size.
@@ -64,7 +64,7 @@ impl Writer {
     /// Excludes all earlier writers, and reads the log. If there is none, it begins one unless
     /// `may_begin` is an error.
     pub(super) async fn take_over(
-        stored: Arc<dyn daemon_log::Log>,
+        stored: Arc<dyn journal::Log>,
         may_begin: Result<(), LogError>,
     ) -> Result<Self, WriteError> {
         let changes = stored.take_over(&this_process()).await?;
@@ -128,7 +128,7 @@ impl Writer {
 
 #[cfg(test)]
 mod tests {
-    use daemon_log::{Log as _, MemoryLog};
+    use journal::{Log as _, MemoryLog};
 
     use super::*;
 

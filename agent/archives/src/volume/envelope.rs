@@ -33,7 +33,7 @@ impl<S> Envelope<S> {
 
     fn last_block(&self) -> Vec<u8> {
         let hash = self.hash.clone().finish();
-        let hex: String = hash.as_ref().iter().map(|it| format!("{it:02x}")).collect();
+        let hex = hex::encode(hash);
         padded(format!("sha256 {hex}\n"))
     }
 }

@@ -7,10 +7,10 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::Path;
 
+use extensions::transfers::{Contents, OWNERLESS_MARK};
 use rustix::fs::{fgetxattr, flistxattr, readlinkat};
 use rustix::io::Errno;
 use tar::{Builder, EntryType};
-use transfers::{Contents, OWNERLESS_MARK};
 
 use super::envelope::{BLOCK_BYTES, Envelope};
 use super::headers;

@@ -5,10 +5,10 @@ use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use extensions::transfers::{Losses, STAGED_ROOT, STAGING_FOLDER, Sender};
 use rustix::fs::{CWD, FileType, Mode, XattrFlags, getxattr, mknodat, setxattr};
 use tar::{Builder, EntryType, Header};
 use tempfile::{TempDir, tempdir};
-use transfers::{Losses, STAGED_ROOT, STAGING_FOLDER, Sender};
 
 use super::envelope::{Envelope, start};
 use super::headers::header;

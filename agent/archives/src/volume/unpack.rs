@@ -12,11 +12,11 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _, lchown};
 use std::path::{Component, Path, PathBuf};
 
+use extensions::transfers::{Losses, STAGED_ROOT, STAGING_FOLDER, Sender, UNFINISHED_MARK};
 use nix::unistd::User;
 use rustix::fs::{Mode, OFlags, Timespec, XattrFlags, lsetxattr, syncfs};
 use rustix::io::Errno;
 use rustix::process::geteuid;
-use transfers::{Losses, STAGED_ROOT, STAGING_FOLDER, Sender, UNFINISHED_MARK};
 
 use super::envelope::{self, BLOCK_BYTES, Envelope};
 use super::{ENTRY_BYTES, MAX_DEPTH, at};

@@ -8,8 +8,8 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+use extensions::transfers::{STAGING_FOLDER, UNFINISHED_MARK};
 use rustix::fs::{Dir, Mode, OFlags, openat};
-use transfers::{STAGING_FOLDER, UNFINISHED_MARK};
 
 use super::{MAX_DEPTH, at};
 

@@ -1,7 +1,7 @@
 //! Changes to the limits of a running Docker container.
 
-use engine::limits;
-use engine::models::{ContainerUpdateBody, HostConfig};
+use docker::limits;
+use docker::models::{ContainerUpdateBody, HostConfig};
 
 use crate::resources::ContainerResources;
 

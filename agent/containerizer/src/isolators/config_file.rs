@@ -4,20 +4,23 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::Path;
 
+use runtime_core::text_file;
+
 /// Maximum size of a file. As JSON, it may take a hundred times as much memory.
 const MAX_FILE_BYTES: u64 = 1 << 20;
 
-/// Returns the text of a file, without a byte order mark.
+/// Returns the text of a file.
 pub(super) fn read(path: &Path) -> io::Result<String> {
     let mut file = File::open(path)?.take(MAX_FILE_BYTES + 1);
-    let text = io::read_to_string(&mut file);
+    let mut bytes = Vec::new();
+    file.read_to_end(&mut bytes)?;
     if file.limit() == 0 {
         let megabytes = MAX_FILE_BYTES >> 20;
         return Err(io::Error::other(format!(
             "it is larger than {megabytes} MB"
         )));
     }
-    Ok(text?.trim_start_matches('\u{feff}').to_owned())
+    Ok(text_file::decode(&bytes).into_owned())
 }
 
 #[cfg(test)]

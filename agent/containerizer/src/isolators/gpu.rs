@@ -11,7 +11,7 @@ use images::Lease;
 use launch::Volume;
 use model::ids::ContainerId;
 use rustix::process::Pid;
-use task_process::library_path;
+use task::library_path;
 use tokio::sync::watch;
 use tokio::time::timeout;
 

@@ -15,7 +15,7 @@ pub(super) fn apply(cgroups: &Cgroups, id: &ContainerId, resources: &ContainerRe
     if resources.mem_limit_bytes.is_none_or(|it| it <= request) {
         return;
     }
-    let score = engine::limits::oom_score(request);
+    let score = docker::limits::oom_score(request);
     for pid in cgroups.processes(id).unwrap_or_default() {
         let folder = PathBuf::from(format!("/proc/{pid}"));
         // The process may have ended.

@@ -199,7 +199,11 @@ impl PersistentVolumes {
         volume: &Volume,
         moment: Moment,
     ) -> io::Result<()> {
-        if volume.source.join(transfers::UNFINISHED_MARK).exists() {
+        if volume
+            .source
+            .join(extensions::transfers::UNFINISHED_MARK)
+            .exists()
+        {
             return Err(io::Error::other(
                 "an import into it has not finished; wait for `mesos volumes import`, or repeat that",
             ));
@@ -312,7 +316,7 @@ fn describe(resource: &Resource, work_dir: &Path) -> Result<(String, Volume), &'
 
 /// Gives the files of an imported folder to the owner of the sandbox, if the import has left them without an owner.
 fn take_over_import(sandbox: &OwnedFd, folder: &Path) -> io::Result<()> {
-    let mark = folder.join(transfers::OWNERLESS_MARK);
+    let mark = folder.join(extensions::transfers::OWNERLESS_MARK);
     let Ok(marked) = mark.symlink_metadata() else {
         return Ok(());
     };

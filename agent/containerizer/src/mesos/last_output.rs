@@ -8,7 +8,7 @@ use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::time::Duration;
 
 use rustix::fs::{Mode, OFlags, open};
-use task_process::output::Log;
+use task::output::Log;
 use tokio::time::sleep;
 
 use crate::process::Process;

@@ -261,7 +261,6 @@ impl Agent {
             directory: directory.clone(),
             user,
             generated: launch.generated,
-            nests_tasks: true,
             phase: ExecutorPhase::Registering,
             connection: ExecutorConnection::None,
             ever_sent_task: false,

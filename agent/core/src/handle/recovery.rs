@@ -61,18 +61,10 @@ impl Agent {
         env: &mut Env<'_>,
     ) -> Result<Self, IncompatibleError> {
         let mut agent = Self::new(config, env);
-        let mut resources = match records.remove(&Key::Resources) {
+        let resources = match records.remove(&Key::Resources) {
             Some(Record::Resources(record)) => *record,
             _ => ResourcesRecord::default(),
         };
-        // Older versions had the reservations in the agent's own record.
-        if let Some(Record::Agent(former)) = records.get(&Key::Agent)
-            && !former.reservations.is_empty()
-            && resources.resources.is_empty()
-        {
-            resources.resources.clone_from(&former.reservations);
-            agent.queue.is_changed = true;
-        }
         agent.restore_launches(&mut records, env.time);
         agent.restore_all(records)?;
         agent.restore_resources(resources, env.now)?;
@@ -163,7 +155,6 @@ impl Agent {
             directory: record.directory,
             user: record.user,
             generated: record.generated,
-            nests_tasks: record.nests_tasks,
             phase: match record.is_terminating {
                 true => ExecutorPhase::Terminating,
                 false => ExecutorPhase::Registering,

@@ -93,8 +93,6 @@ pub struct Executor {
     pub user: Option<String>,
     /// Whether the agent generated the executor for command tasks.
     pub generated: bool,
-    /// `false` if an earlier version has launched it, whose default executor runs tasks as its own processes.
-    pub nests_tasks: bool,
     /// The lifecycle phase.
     pub phase: ExecutorPhase,
     /// The connection to the executor.

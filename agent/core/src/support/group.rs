@@ -32,10 +32,6 @@ pub(crate) fn check_further_tasks(
                 "name one, since its executor runs as '{own}' instead of the framework's user"
             );
             refuse("command.user", reason)
-        } else if !executor.nests_tasks && task.container.iter().any(needs_container) {
-            let reason = "an earlier version has started the executor, which can't give a task an image, \
-                          rlimits or Linux settings; use a new executor ID";
-            refuse("container", reason)
         } else {
             Ok(())
         };
@@ -46,24 +42,4 @@ pub(crate) fn check_further_tasks(
 
 fn user(task: &v1::TaskInfo) -> Option<&str> {
     task.command.as_ref()?.user.as_deref()
-}
-
-/// Returns whether a task has settings that a process in its executor's container would silently lack.
-fn needs_container(container: &v1::ContainerInfo) -> bool {
-    let linux = container.linux_info.iter().any(|it| {
-        let mut seccomp = it.seccomp.iter();
-        seccomp.any(|it| it.profile_name.is_some() || it.unconfined())
-            || it.capability_info.is_some()
-            || it.effective_capabilities.is_some()
-            || it.bounding_capabilities.is_some()
-            || it.share_pid_namespace == Some(false)
-            || it.ipc_mode() == v1::linux_info::IpcMode::Private
-            || it.shm_size.is_some()
-    });
-    linux
-        || container.mesos.iter().any(|it| it.image.is_some())
-        || container
-            .rlimit_info
-            .iter()
-            .any(|it| !it.rlimits.is_empty())
 }

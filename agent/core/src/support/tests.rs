@@ -218,34 +218,6 @@ fn a_reference_to_a_secret_is_refused_except_in_checks_and_in_docker() {
 }
 
 #[test]
-fn the_executor_of_an_earlier_version_gets_no_task_that_needs_a_container() {
-    let mut world = World::registered();
-    world.run_group(group_executor(), vec![command_task("a", "true")]);
-    let present = world.executor("e").clone();
-    let earlier = crate::state::Executor {
-        nests_tasks: false,
-        ..present.clone()
-    };
-    let check = |executor, fields: &Value| {
-        let user = present.user_or("nobody");
-        check_further_tasks(executor, &[task_in(fields.clone())], user)
-    };
-    let harmless =
-        json!({"linux_info": {"share_cgroups": false, "seccomp": {"unconfined": false}}});
-    assert_eq!(check(&earlier, &harmless), Ok(()));
-    for fields in [
-        json!({"rlimit_info": {"rlimits": [{"type": "RLMT_CORE"}]}}),
-        json!({"linux_info": {"bounding_capabilities": {}}}),
-        json!({"linux_info": {"seccomp": {"profile_name": "strict"}}}),
-        json!({"mesos": {"image": {"type": "DOCKER", "docker": {"name": "busybox"}}}}),
-    ] {
-        assert_eq!(check(&present, &fields), Ok(()));
-        let refusal = check(&earlier, &fields).err().map(|it| it.to_string());
-        assert_names(refusal, "use a new executor ID");
-    }
-}
-
-#[test]
 fn an_executor_for_groups_has_the_user_of_its_tasks() {
     let task_of = |id, user: Option<&str>| {
         let mut task = command_task(id, "true");

@@ -42,7 +42,7 @@ pub(super) fn download(
 /// Percent-encodes the characters that curl refuses in a URL, or that have a meaning in its configuration.
 fn escape(url: &str) -> String {
     let escape = |c: char| match c {
-        '\0'..=' ' | '"' | '\\' => format!("%{:02X}", u32::from(c)),
+        '\0'..=' ' | '"' | '\\' => percent_encoding::percent_encode_byte(c as u8).to_owned(),
         other => other.to_string(),
     };
     url.chars().map(escape).collect()

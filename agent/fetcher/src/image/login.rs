@@ -7,8 +7,8 @@ use std::sync::mpsc;
 use std::time::Duration;
 use std::{env, thread};
 
-use engine::DockerCredentials;
-use engine::credentials::{self, DEFAULT_REGISTRY, HUB_ADDRESS, Helper};
+use docker::DockerCredentials;
+use docker::credentials::{self, DEFAULT_REGISTRY, HUB_ADDRESS, Helper};
 use images::Registry;
 use images::protocol::PullOrder;
 use serde::Deserialize;
@@ -89,7 +89,8 @@ pub(super) fn find(registry: &Registry, order: &PullOrder) -> io::Result<Login> 
 }
 
 fn parse(place: &str, config: Option<&str>) -> io::Result<Option<Value>> {
-    let config = config.map(|text| serde_json::from_str(text.trim_start_matches('\u{feff}')));
+    let config =
+        config.map(|text| serde_json::from_str(&runtime_core::text_file::decode(text.as_bytes())));
     config.transpose().map_err(|error| {
         io::Error::other(format!(
             "{place} is not JSON like Docker's config.json: {error}"

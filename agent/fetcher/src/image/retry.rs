@@ -4,6 +4,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::io;
 use std::time::{Duration, Instant};
 
+use backon::{BackoffBuilder as _, ExponentialBackoff, ExponentialBuilder};
 use images::WaitCause;
 
 use super::context::PullContext;
@@ -39,10 +40,23 @@ impl Transient {
 }
 
 /// The delays of a series of failures without progress between them.
-#[derive(Default)]
 pub(super) struct Backoff {
     first_failure: Option<Instant>,
+    delays: ExponentialBackoff,
     last_delay: Duration,
+}
+
+impl Default for Backoff {
+    fn default() -> Self {
+        let delays = ExponentialBuilder::new()
+            .with_min_delay(MIN_DELAY)
+            .with_max_delay(MAX_DELAY);
+        Self {
+            first_failure: None,
+            delays: delays.without_max_times().build(),
+            last_delay: Duration::ZERO,
+        }
+    }
 }
 
 impl Backoff {
@@ -74,7 +88,7 @@ impl Backoff {
     ) -> Option<Duration> {
         let left = limit.saturating_sub(now - *self.first_failure.get_or_insert(now));
         let asked = asked.unwrap_or_default();
-        self.last_delay = (self.last_delay * 2).clamp(MIN_DELAY, MAX_DELAY).min(left);
+        self.last_delay = self.delays.next()?.min(left);
         (!left.is_zero() && asked <= left).then(|| self.last_delay.max(asked))
     }
 }
@@ -104,7 +118,7 @@ mod tests {
         let next = || {
             let delay = backoff.next_delay(now, asked, Duration::from_secs(limit_seconds))?;
             now += delay;
-            Some(delay.as_millis())
+            Some((delay.as_micros() + 500) / 1000)
         };
         std::iter::from_fn(next).collect()
     }

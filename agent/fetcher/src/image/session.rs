@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::time::{Duration, Instant};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use engine::DockerCredentials;
+use docker::DockerCredentials;
 use images::Registry;
 use reqwest::Url;
 use serde::Deserialize;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use containerizer::NetworkDns;
 use daemon::flags::Flags;
-use engine::settings::{DefaultDns, Dns};
+use docker::settings::{DefaultDns, Dns};
 use serde::Deserialize;
 use serde_json::Value;
 use tracing::warn;

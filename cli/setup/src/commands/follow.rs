@@ -8,7 +8,7 @@ use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
 use client::settings::Settings;
-use daemon_log::Contents as _;
+use journal::Contents as _;
 use master::registrar::Export as RegistryExport;
 use scheduler::server::store::Export as StateExport;
 

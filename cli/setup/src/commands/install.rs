@@ -31,7 +31,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 #[derive(Debug, Args)]
 pub(super) struct Options {
     /// The name of this machine in lists and commands. It need not resolve. By default, its host name.
-    #[arg(long, value_parser = task_names::machine::parse)]
+    #[arg(long, value_parser = extensions::machine_names::parse)]
     name: Option<String>,
     /// Attributes for the constraints of services, such as `rack:r1`. Repeat the flag, or separate them by `;`.
     #[arg(long, value_name = "NAME:VALUE", value_parser = attributes::parse)]

@@ -332,8 +332,7 @@ impl Restore {
                 "Agents and former servers follow with `mesos join` and a token from below, and keep their tasks and \
                  volumes. An agent that knows one of the new servers follows by itself.\n\
                  People follow with `mesos login --servers={servers}`, and with a new --via if they use one.\n\
-                 If the addresses have changed, scaling groups need new tokens, frameworks `mesos logins add-framework`, \
-                 and batches that release 1.13 has started `mesos kill` and `mesos trigger`."
+                 If the addresses have changed, scaling groups need new tokens, and frameworks `mesos logins add-framework`."
             ));
             if !self.is_final {
                 say(

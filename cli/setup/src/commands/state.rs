@@ -9,7 +9,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use daemon::flags::ZkUrl;
-use daemon_log::{Contents, export, restore};
+use journal::{Contents, export, restore};
 use master::registrar::Export as RegistryExport;
 use runtime::tls::Tls;
 use scheduler::server::store::Export as StateExport;

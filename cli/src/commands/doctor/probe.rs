@@ -9,7 +9,6 @@ use http::{HeaderMap, Method, StatusCode};
 use scheduler_core::proxy::ProxyRelease;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use time::{Date, Month};
 
 use super::zookeeper::Candidate;
 use crate::commands::now;
@@ -25,10 +24,6 @@ const MAX_LIST_BYTES: usize = 8 << 20;
 
 /// Time by which `Date` can be behind: it has whole seconds, and servers cache it for half a second.
 const DATE_LAG_SECS: f64 = 1.5;
-
-const MONTHS: [&str; 12] = [
-    "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",
-];
 
 /// A daemon's response.
 #[derive(Debug, Clone, Default)]
@@ -146,19 +141,12 @@ async fn list<T: DeserializeOwned>(client: Client, address: &str, path: &str) ->
 
 /// Parses a date such as `Sun, 06 Nov 1994 08:49:37 GMT` into seconds since 1970.
 fn parse_date(text: &str) -> Option<f64> {
-    let parts: Vec<_> = text.split([' ', ':']).collect();
-    let [_, day, month, year, hour, minute, second, "GMT"] = parts[..] else {
-        return None;
-    };
-    let month = MONTHS.iter().position(|it| *it == month)?;
-    let month = Month::January.nth_next(u8::try_from(month).ok()?);
-    let date = Date::from_calendar_date(year.parse().ok()?, month, day.parse().ok()?).ok()?;
-    let time = date.with_hms(
-        hour.parse().ok()?,
-        minute.parse().ok()?,
-        second.parse().ok()?,
-    );
-    Some(time.ok()?.assume_utc().unix_timestamp() as f64)
+    let time = httpdate::parse_http_date(text).ok()?;
+    Some(
+        time.duration_since(std::time::UNIX_EPOCH)
+            .ok()?
+            .as_secs_f64(),
+    )
 }
 
 #[cfg(test)]

@@ -71,8 +71,10 @@ impl Actors {
         let mut next = async || -> Result<String, Box<dyn Error>> {
             let now: NodeView = subject.sample(cluster).await?;
             let place = match &subject {
-                Subject::Executor(task) => format!("the executor of {}", task_names::shown(task)),
-                Subject::Worker(.., task) => task_names::shown(task).to_string(),
+                Subject::Executor(task) => {
+                    format!("the executor of {}", extensions::task_names::shown(task))
+                }
+                Subject::Worker(.., task) => extensions::task_names::shown(task).to_string(),
                 Subject::Daemon(_) | Subject::Framework(..) => now.address.to_string(),
             };
             let samples = Samples {

@@ -58,7 +58,7 @@ impl Subject {
     /// Returns the executor of a task, unless the task has ended.
     pub(super) fn executor(task: Task) -> Result<Self, Box<dyn Error>> {
         if !is_active(&task) {
-            let name = task_names::shown(&task);
+            let name = extensions::task_names::shown(&task);
             return Err(format!("The task {name} has ended, so it has no executor to show").into());
         }
         Ok(Self::Executor(Box::new(task)))

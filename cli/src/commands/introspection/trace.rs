@@ -10,6 +10,7 @@ use std::{env, fs};
 
 use clap::Args;
 use client::cluster::Cluster;
+use extensions::task_names::TaskName;
 use http::Method;
 use runtime::inspect::{NodeView, TraceList, Waterfall};
 use runtime::units::DurationText;
@@ -18,7 +19,6 @@ use runtime_core::libprocess::CALLER;
 use runtime_core::percent;
 use scheduler_core::spec::units::parse_duration;
 use serde::Deserialize;
-use task_names::TaskName;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Instant, sleep};
 

@@ -4,7 +4,7 @@ use std::error::Error;
 use std::path::PathBuf;
 
 use clap::Args;
-use frameworks::collect::{Folder, Pattern};
+use run::collect::{Folder, Pattern};
 use scheduler_batch::api::{Collected, State};
 use tokio::sync::mpsc::unbounded_channel;
 

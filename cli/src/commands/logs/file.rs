@@ -3,8 +3,8 @@
 use std::error::Error;
 
 use client::cluster::{Cluster, ClusterError, FilePart};
+use extensions::task_names::shown;
 use messages::v1::Task;
-use task_names::shown;
 use tokio::time::sleep;
 
 use super::order::POLL_INTERVAL;

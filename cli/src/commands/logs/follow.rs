@@ -5,10 +5,10 @@ use std::error::Error;
 use std::time::Duration;
 
 use client::cluster::Cluster;
+use extensions::task_names::shown;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use messages::v1::{Task, TaskState};
-use task_names::shown;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::output::Closed;

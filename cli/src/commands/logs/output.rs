@@ -4,7 +4,7 @@ use std::error::Error;
 use std::io::{self, Write as _};
 
 use extensions::output::Stream;
-use time::UtcDateTime;
+use jiff::Timestamp;
 
 /// Length from which an unfinished line is printed anyway.
 const MAX_LINE_BYTES: usize = 64 << 10;
@@ -99,10 +99,6 @@ impl Output {
 
 /// Formats a time as RFC 3339, in UTC.
 fn timestamp(micros: u64) -> Option<String> {
-    let time = UtcDateTime::from_unix_timestamp_nanos(i128::from(micros) * 1000).ok()?;
-    let (hour, minute, second, fraction) = time.as_hms_micro();
-    Some(format!(
-        "{}T{hour:02}:{minute:02}:{second:02}.{fraction:06}Z",
-        time.date()
-    ))
+    let time = Timestamp::from_microsecond(micros.try_into().ok()?).ok()?;
+    Some(format!("{time:.6}"))
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use client::cluster::{Cluster, ClusterError};
 use extensions::output::{OutputPage, Stream};
+use extensions::task_names::shown;
 use messages::v1::Task;
-use task_names::shown;
 use tokio::time::timeout;
 
 use super::file::END_CONFIRMATIONS;

@@ -8,7 +8,7 @@ use scheduler_batch::api::{Cancellation, State};
 use tokio::time::{sleep, timeout};
 
 use super::{GRACE_FOR_BATCH, HasEnded, Kill};
-use crate::backoff::Backoff;
+use crate::backoff::poll_delays;
 use crate::batches::lookup::find_all;
 use crate::batches::target::Target;
 use crate::outage::Outage;
@@ -71,9 +71,9 @@ impl Kill {
 /// Waits a while for the end of the batches with these IDs.
 pub(super) async fn await_ends(cluster: &Cluster, mut ids: Vec<String>) {
     let wait = async {
-        let mut backoff = Backoff::default();
+        let mut backoff = poll_delays();
         while !ids.is_empty() {
-            sleep(backoff.next_delay()).await;
+            sleep(backoff.next().unwrap_or_default()).await;
             let found = find_all(cluster, &ids, Outage::default())
                 .await?
                 .into_iter()

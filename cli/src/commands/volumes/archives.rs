@@ -9,11 +9,11 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use client::cluster::Cluster;
+use extensions::transfers::Usage;
 use model::{AgentId, Scalar};
 use scheduler_core::Name;
 use scheduler_core::request::{self, ImportTarget};
 use scheduler_formats::status::{Status, VolumeStatus};
-use transfers::Usage;
 
 use super::bundle::Bundle;
 use super::copying::{Progress, report_special_files, size};

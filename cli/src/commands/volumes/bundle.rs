@@ -78,8 +78,8 @@ impl Bundle {
             )
         };
         let path = &folder.join(LIST_FILE);
-        let text = fs::read_to_string(path).map_err(|it| failed(path, &it))?;
-        let value: serde_json::Value = serde_json::from_str(text.trim_start_matches('\u{feff}'))
+        let bytes = fs::read(path).map_err(|it| failed(path, &it))?;
+        let value: serde_json::Value = serde_json::from_str(&daemon::text_file::decode(&bytes))
             .map_err(|it| failed(path, &it))?;
         let format = value
             .get("format")

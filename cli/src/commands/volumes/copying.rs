@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use client::volume_client::VolumeClient;
+use extensions::transfers::{Contents, Losses};
 use futures_util::stream;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
-use transfers::{Contents, Losses};
 
 use crate::output::note;
 

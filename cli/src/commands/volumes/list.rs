@@ -6,14 +6,14 @@ use std::time::{Duration, SystemTime};
 
 use client::cluster::Cluster;
 use client::volume_client::VolumeClient;
+use extensions::task_names::shown;
+use extensions::transfers::Contents;
 use futures_util::future::join_all;
 use messages::v1;
 use model::{Resource, Resources};
 use scheduler_core::spec::PLACEHOLDER_PATH;
 use scheduler_formats::status::VolumeStatus;
-use task_names::shown;
 use tokio::time::{Instant, timeout_at};
-use transfers::Contents;
 use webui::format::{ago, megabytes};
 
 use super::copying::size;

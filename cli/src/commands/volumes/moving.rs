@@ -9,12 +9,12 @@ use bytes::Bytes;
 use clap::Args;
 use client::agent_client::AgentError;
 use client::cluster::Cluster;
+use extensions::transfers::Contents;
 use http::{Method, StatusCode};
 use runtime_core::percent;
 use scheduler_core::VolumeId;
 use scheduler_formats::status::{MoveStatus, VolumeStatus};
 use tokio::time::{Instant, sleep};
-use transfers::Contents;
 
 use super::copying::{self, Progress, report_special_files, size};
 use super::name::{FoundVolume, RELEASE_TIMEOUT, VolumeName, select};

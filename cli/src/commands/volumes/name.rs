@@ -7,10 +7,10 @@ use clap::Args;
 use client::agent_client::AgentError;
 use client::cluster::Cluster;
 use client::volume_client::VolumeClient;
+use extensions::transfers::Usage;
 use http::StatusCode;
 use model::{Resource, Role};
 use scheduler_formats::status::VolumeStatus;
-use transfers::Usage;
 
 use super::role_of;
 use super::steps::retry;
@@ -114,7 +114,7 @@ impl FoundVolume {
         self.client.usage().await.map_err(|error| {
             let advice = match &error {
                 AgentError::Refused { status, .. } if *status == StatusCode::NOT_FOUND => {
-                    " An agent of an earlier release can't copy volumes: upgrade it."
+                    " An agent of Apache Mesos can't copy volumes: upgrade it."
                 }
                 _ => "",
             };

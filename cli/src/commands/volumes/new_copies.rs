@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::error::Error;
 
 use http::Method;
-use scheduler_client::SchedulerError;
 use scheduler_core::VolumeId;
 use scheduler_core::request::Import;
 use scheduler_formats::status::VolumeStatus;
@@ -30,12 +29,7 @@ pub(super) async fn import(
     sources: Sources,
 ) -> Result<VolumeStatus, Box<dyn Error>> {
     let body = serde_json::to_vec(import)?.into();
-    let begun = steps::call(scheduler, Method::POST, "imports", body).await.map_err(|error| match error {
-        SchedulerError::Refused { status: 404, .. } => {
-            format!("{error}\nA scheduler of release 1.13 imports only into a volume that exists: upgrade it.")
-        }
-        error => error.to_string(),
-    })?;
+    let begun = steps::call(scheduler, Method::POST, "imports", body).await?;
     let id = begun
         .ok_or("The scheduler has ended the import at once. Try again.")?
         .id;

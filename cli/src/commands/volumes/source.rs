@@ -10,10 +10,10 @@ use std::thread;
 
 use bytes::Bytes;
 use client::agent_client::AgentError;
+use extensions::transfers::{MAX_RECORD_BYTES, Usage};
 use http::StatusCode;
 use rustix::process::geteuid;
 use tokio::sync::mpsc;
-use transfers::{MAX_RECORD_BYTES, Usage};
 
 use super::copying::{self, MAX_WAITING, Progress, report_special_files, size};
 use super::name::FoundVolume;

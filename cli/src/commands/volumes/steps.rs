@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use client::cluster::Cluster;
+use client::scheduler::SchedulerError;
+use extensions::transfers::Usage;
 use http::Method;
-use scheduler_client::SchedulerError;
 use scheduler_core::state::MoveStage;
 use scheduler_core::{MoveId, VolumeId};
 use scheduler_formats::status::MoveStatus;
 use tokio::time::{Instant, sleep};
-use transfers::Usage;
 
 use super::name::{FoundVolume, VolumeName};
 use crate::commands::operator::POLL_INTERVAL;

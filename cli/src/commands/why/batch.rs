@@ -3,31 +3,28 @@
 use std::error::Error;
 
 use client::cluster::Cluster;
-use frameworks::commands::{AT_MOST_LABEL, MAINTENANCE_LABEL};
-use frameworks::missing_file;
+use run::commands::{AT_MOST_LABEL, MAINTENANCE_LABEL};
+use run::missing_file;
 
 use super::offers::explain_offers;
 use super::task::explain_task;
-use super::workload::causes;
 use crate::batches::{Batch, label};
 use crate::output::batch::BatchView;
-use crate::scheduler::owners::owner;
 
-pub(super) async fn explain(cluster: &Cluster, mut batch: Batch) -> Result<String, Box<dyn Error>> {
-    let outcome = batch.outcome(cluster).await?;
-    let mut text = BatchView::full(&batch, &outcome).to_string();
-    if let Some(task) = outcome.failures.first() {
+pub(super) async fn explain(cluster: &Cluster, batch: Batch) -> Result<String, Box<dyn Error>> {
+    let failures = batch.failures(cluster).await?;
+    let progress = batch.progress();
+    let mut text = BatchView::full(&batch, &failures).to_string();
+    if let Some(task) = failures.first() {
         text += &format!("\n{}", explain_task(cluster, task).await?);
         text.extend(missing_file::hint(cluster, task).await);
     }
-    if outcome.progress.is_some_and(|it| it.waiting == 0) {
+    if progress.waiting == 0 {
         return Ok(text);
     }
     if let Some(framework) = batch.registered().filter(|it| it.connected) {
         let at_most = label(framework, AT_MOST_LABEL).and_then(|it| it.parse::<usize>().ok());
-        if let Some(most) =
-            at_most.filter(|most| outcome.progress.is_some_and(|it| it.running >= *most))
-        {
+        if let Some(most) = at_most.filter(|most| progress.running >= *most) {
             return Ok(format!(
                 "{text}\nFurther commands wait because of --at-most={most}.\n"
             ));
@@ -36,8 +33,6 @@ pub(super) async fn explain(cluster: &Cluster, mut batch: Batch) -> Result<Strin
             text += "\nNo command starts on a machine whose maintenance begins before --timeout ends.\n";
         }
         text += &explain_offers(cluster, framework, &cluster.frameworks().await?, None).await?;
-    } else if let Some(job) = &batch.job {
-        text += &causes(&owner(cluster, &job.name.parse()?, false).await?, job).await;
     }
     Ok(text)
 }

@@ -3,7 +3,7 @@
 use std::error::Error;
 
 use client::cluster::Cluster;
-use frameworks::missing_file;
+use run::missing_file;
 use scheduler_batch::api::{BatchStatus, State, Wait};
 use scheduler_formats::status::Demand;
 

@@ -5,11 +5,11 @@ use std::fmt::Write as _;
 
 use client::cluster::{Cluster, ClusterError};
 use extensions::ends::{Cause, Exit, Limit, TaskEnd};
+use extensions::task_names::{TaskName, shown};
 use messages::v1::{Task, TaskState};
 use model::task_reason;
 use model::task_state::TaskStateExt as _;
 use scheduler_formats::status::FailureStatus;
-use task_names::{TaskName, shown};
 
 use crate::find;
 use crate::output::hints::polish;
@@ -120,10 +120,8 @@ pub(crate) async fn explain_failure(
     {
         return text;
     }
-    let name = task
-        .map(|it| shown(it).into_owned())
-        .or(failure.name.clone());
-    let (name, message) = (name.as_deref().unwrap_or(id), polish(&failure.message));
+    let name = task.map_or_else(|| failure.name.clone(), |task| shown(task).into_owned());
+    let message = polish(&failure.message);
     // A drain or `mesos kill` is a failure only to the scheduler.
     let (verb, advice) = match task.map(Task::state) {
         Some(TaskState::TaskKilled) => ("was killed", ""),

@@ -3,8 +3,8 @@
 use std::error::Error;
 
 use clap::Args;
+use extensions::task_names::TaskName;
 use scheduler_formats::status::InstanceAddresses;
-use task_names::TaskName;
 
 use super::subject::Subject;
 use crate::output::print_text;

@@ -9,7 +9,7 @@ use scheduler_batch::api::{BatchStatus, State};
 use scheduler_core::spec::units::megabytes;
 use tokio::time::{Instant, sleep};
 
-use crate::backoff::Backoff;
+use crate::backoff::poll_delays;
 use crate::batches::hosted::{self, Hosted};
 use crate::outage::Outage;
 use crate::output::hints::quote;
@@ -124,7 +124,7 @@ async fn await_end(
     batch: &mut Hosted<'_>,
     command: Option<usize>,
 ) -> Result<State, Box<dyn Error>> {
-    let (mut backoff, mut outage) = (Backoff::default(), Outage::default());
+    let (mut backoff, mut outage) = (poll_delays(), Outage::default());
     let mut note_due = Some(Instant::now() + WAIT_NOTE_DELAY);
     loop {
         match current_state(batch, command).await {
@@ -139,7 +139,7 @@ async fn await_end(
         {
             note(&batch.headline());
         }
-        sleep(backoff.next_delay()).await;
+        sleep(backoff.next().unwrap_or_default()).await;
     }
 }
 

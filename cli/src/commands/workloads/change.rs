@@ -4,21 +4,19 @@ use std::error::Error;
 
 use bytes::Bytes;
 use clap::Args;
-use frameworks::detached;
+use client::scheduler::SchedulerError;
 use http::Method;
-use scheduler_client::SchedulerError;
 use scheduler_core::Name;
 use scheduler_formats::status::{CopyAtStake, Receipt, RunInputs, Status};
 use tokio::time::sleep;
 
 use super::batch::{self, Resize};
 use super::rollout::Watch;
-use super::secret;
 use super::sources::assignment;
 use super::subject::{Subject, whole};
 use super::versions::parse_version;
+use crate::batches;
 use crate::batches::hosted::{self, Hosted};
-use crate::batches::{self, former};
 use crate::commands::operator::POLL_INTERVAL;
 use crate::output::ask_user;
 use crate::output::hints::quote;
@@ -213,22 +211,21 @@ impl Remove {
 
     /// Removes a service, a job, or a group with its batches.
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
-        let (mut name, mut selected) = (self.name.clone(), scheduler.select(&self.name).await);
+        let name = &self.name;
+        let selected = scheduler.select(name).await;
         let mut in_group = Vec::new();
         if let Ok(Selection::Group(_)) | Err(SchedulerError::Refused { status: 404, .. }) = selected
         {
             in_group = hosted::list(scheduler).await?;
-            in_group.retain(|it| it.name.is_within(&name));
+            in_group.retain(|it| it.name.is_within(name));
         }
         if selected.is_err() {
             if !in_group.is_empty() {
                 batch::confirm_removal(&in_group, self.yes)?;
                 return batch::remove(scheduler, &in_group).await;
             }
-            name = former::whole_name(scheduler, &name).await?;
-            selected = scheduler.select(&name).await;
+            refuse_attached(scheduler, name).await?;
         }
-        let name = &name;
         let (route, all) = match selected? {
             Selection::One(status) => ("workloads", vec![*status]),
             Selection::Group(members) => ("groups", members),
@@ -238,7 +235,7 @@ impl Remove {
             |it: &&Status| it.has_volumes && (route == "groups" || !it.has_only_group_volumes);
         let mut with_data = all.iter().filter(loses_data);
         let has_decided = self.destroy_volumes || self.keep_volumes;
-        if let Some(status) = with_data.find(|status| status.batch.is_none() && !has_decided) {
+        if let Some(status) = with_data.next().filter(|_| !has_decided) {
             let is_shared = status.has_only_group_volumes || status.is_volume;
             let name = if is_shared {
                 name.as_str()
@@ -251,12 +248,6 @@ impl Remove {
             .into());
         }
         batch::confirm_removal(&in_group, self.yes)?;
-        if all.iter().any(|it| it.batch.is_some()) {
-            let batches = batches::list(&scheduler.cluster.frameworks().await?, &all);
-            for mut batch in batches.into_iter().filter(|it| it.job.is_some()) {
-                batch.cancel(scheduler.cluster).await?;
-            }
-        }
         let (method, route) = if self.keep_volumes {
             (Method::POST, "retire")
         } else {
@@ -264,15 +255,20 @@ impl Remove {
         };
         let path = format!("{route}/{name}?force=true");
         let receipt: Receipt = scheduler.call(method, &path, Bytes::new()).await?;
-        for batch in all.iter().filter(|it| it.batch.is_some()) {
-            secret::remove_all(scheduler, &detached::secret_prefix(&batch.name)).await?;
-        }
         batch::remove(scheduler, &in_group).await?;
         self.watch.follow(scheduler, receipt.deployment).await?;
         let mut removed = all
             .iter()
             .filter(|status| !(status.is_volume && self.keep_volumes));
         removed.try_for_each(|status| print_text(&format!("Removed {}\n", status.shown_name())))
+    }
+}
+
+/// Fails with advice if the name is that of an attached batch.
+async fn refuse_attached(scheduler: &Scheduler<'_>, name: &Name) -> Result<(), Box<dyn Error>> {
+    match batches::find(scheduler.cluster, name.as_str()).await? {
+        Some(_) => Err(format!("'{name}' is a batch without --detach. `mesos kill {name}` cancels it, and `mesos run --retry-failed` repeats its failures").into()),
+        None => Ok(()),
     }
 }
 
@@ -283,11 +279,7 @@ impl Abandon {
         if status.has_volumes {
             let path = format!("preview-abandon/{name}");
             let copies: Vec<CopyAtStake> =
-                match scheduler.call(Method::POST, &path, Bytes::new()).await {
-                    // A scheduler of release 1.13 doesn't tell.
-                    Err(SchedulerError::Refused { status: 404, .. }) => Vec::new(),
-                    copies => copies?,
-                };
+                scheduler.call(Method::POST, &path, Bytes::new()).await?;
             // Without either, the scheduler says that nothing waits.
             if !copies.is_empty() || status.advice.is_some() {
                 ask_user(&self.warning(&copies), self.yes, "--yes")?;
@@ -334,7 +326,11 @@ impl Trigger {
     }
 
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
-        let name = &former::whole_name(scheduler, &self.subject.name).await?;
+        let name = &self.subject.name;
+        if let Err(unknown) = scheduler.select(name).await {
+            refuse_attached(scheduler, name).await?;
+            return Err(unknown.into());
+        }
         if self.subject.command.is_some() {
             return Err(format!(
                 "No detached batch is called '{name}'. `mesos status` lists them."
@@ -342,15 +338,14 @@ impl Trigger {
             .into());
         }
         if self.resize.is_given() {
-            return Err("--mem and --cpus need a detached batch of release 1.14 or later. For a job, change its file.".into());
+            return Err(
+                "--mem and --cpus need a detached batch. For a job, change its file.".into(),
+            );
         }
         let inputs = RunInputs {
             arguments: self.arguments.clone(),
             env: self.env.iter().cloned().collect(),
         };
-        if self.has_inputs() && scheduler.status(name).await?.batch.is_some() {
-            return Err(FIXED_INPUTS.into());
-        }
         let body = serde_json::to_vec(&inputs)?.into();
         let receipt: Receipt = scheduler
             .call(Method::POST, &format!("trigger/{name}"), body)
@@ -370,12 +365,7 @@ impl Trigger {
                     false => format!("{name}@{number}"),
                 };
                 let (result, run_name) = (&run.result, quote(&run_name));
-                let mut text = format!("It {result}. `mesos logs {run_name}` shows its output.");
-                if status.batch.is_some()
-                    && let Some(batch) = batches::find(scheduler.cluster, name.as_str()).await?
-                {
-                    text = format!("{name} {}", batch.summary(batch.progress()));
-                }
+                let text = format!("It {result}. `mesos logs {run_name}` shows its output.");
                 return if run.has_succeeded {
                     print_hint(&format!("{text}\n"))
                 } else {

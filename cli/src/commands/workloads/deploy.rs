@@ -204,7 +204,7 @@ impl Deploy {
                 .map(|(path, text)| sources.describe(path, text));
             print_pretty(&json!({
                 "dry_run": self.dry_run,
-                "changes": sources.word_changes(&receipt),
+                "changes": changes(&receipt).collect::<Vec<_>>(),
                 "warnings": warnings.collect::<Vec<_>>(),
                 "error": result.as_ref().err().map(ToString::to_string),
                 "workloads": workloads,
@@ -227,7 +227,7 @@ impl Deploy {
         for (path, text) in &receipt.warnings {
             note(&format!("warning: {}", sources.describe(path, text)));
         }
-        for line in sources.summary.iter().chain(&sources.word_changes(receipt)) {
+        for line in sources.summary.iter().chain(changes(receipt)) {
             print_text(&format!("{line}\n"))?;
         }
         if self.dry_run {
@@ -305,4 +305,9 @@ async fn send_uploads(
 ) -> Result<(), String> {
     let sent = sources.archives.send(scheduler, found).await;
     sent.map_err(|error| refuse([error.to_string()]))
+}
+
+/// Iterates over the changes in a receipt, without the warnings that it repeats for the commands of release 1.15.
+fn changes(receipt: &Receipt) -> impl Iterator<Item = &String> {
+    receipt.changes.iter().skip(receipt.warnings.len())
 }

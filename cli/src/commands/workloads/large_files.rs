@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::fs::{self, Metadata};
 use std::path::{Component, Path, PathBuf};
 
-use scheduler_client::uploads::{Archive, ArchiveId, Modes, SendError, send};
 use scheduler_core::spec::{MAX_FILES, MAX_FILES_BYTES};
 use scheduler_formats::Definitions;
 use serde_json::{Value, json};
+use uploads::sending::{Archive, ArchiveId, Modes, SendError, send};
 
 use super::local_files::source;
 use crate::scheduler::Scheduler;

@@ -15,6 +15,7 @@ mod rollout;
 mod secret;
 mod sources;
 mod state;
+mod state_file;
 mod state_uploads;
 mod status;
 pub(super) mod stop_and_start;

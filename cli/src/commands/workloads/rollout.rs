@@ -129,7 +129,7 @@ async fn unfinished_service(scheduler: &Scheduler<'_>, id: &DeploymentId) -> Str
     else {
         return "NAME".to_owned();
     };
-    let failed = deployment.failure.and_then(|it| it.workload);
+    let failed = deployment.failure.map(|failure| failure.workload);
     let open = deployment.services.into_iter().map(|it| it.name);
     let failed = deployment.failed.or(failed);
     let mut names = failed.into_iter().chain(open).chain(deployment.names);

@@ -94,24 +94,6 @@ async fn list(scheduler: &Scheduler<'_>, format: Format) -> Result<(), Box<dyn E
     format.print_table(["NAME", "CHANGED"], &rows)
 }
 
-/// Removes the secrets whose names start with a text.
-pub(super) async fn remove_all(
-    scheduler: &Scheduler<'_>,
-    prefix: &str,
-) -> Result<(), Box<dyn Error>> {
-    let all = scheduler.get::<Vec<Listed>>("secrets").await?;
-    for secret in all.iter().filter(|it| it.name.starts_with(prefix)) {
-        let () = scheduler
-            .call(
-                Method::DELETE,
-                &format!("secrets/{}", secret.name),
-                Bytes::new(),
-            )
-            .await?;
-    }
-    Ok(())
-}
-
 async fn restart_users(
     scheduler: &Scheduler<'_>,
     secret: &Name,

@@ -6,7 +6,7 @@ use std::{fs, io};
 
 use clap::Args;
 use scheduler_compose::{Files as _, Origins, Translation, is_compose};
-use scheduler_formats::status::{Receipt, Status};
+use scheduler_formats::status::Status;
 use scheduler_formats::{Definitions, Document, Finding, MAX_DOCUMENT_BYTES, Variables};
 use serde_json::Value;
 
@@ -290,17 +290,6 @@ impl Sources {
     /// Returns whether a missing network is only a warning. Release 1.13 ran Compose files without their `external` networks.
     pub(super) const fn has_optional_networks(&self) -> bool {
         matches!(self.places, Places::Compose(_))
-    }
-
-    /// Words the changes in a receipt.
-    pub(super) fn word_changes(&self, receipt: &Receipt) -> Vec<String> {
-        let worded = receipt.changes.iter().skip(receipt.warnings.len());
-        if receipt.conceals || self.concealed_keys().is_empty() {
-            return worded.cloned().collect();
-        }
-        // An earlier scheduler shows all values. The first line of each change has none.
-        let headings = worded.filter_map(|it| it.lines().next());
-        headings.map(str::to_owned).collect()
     }
 
     /// Puts the services and jobs that have no group into a team, unless the scheduler has them as they are named.

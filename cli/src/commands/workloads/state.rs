@@ -9,17 +9,18 @@ use std::time::Duration;
 use ::scheduler::server::store::{Export, Keys};
 use clap::Subcommand;
 use client::cluster::Cluster;
-use daemon_log::Contents as _;
+use extensions::task_names::TaskName;
 use http::Method;
+use journal::Contents as _;
 use messages::v1::Task;
 use model::{AgentId, FrameworkId, Resources, TaskId};
 use scheduler_core::Name;
 use scheduler_core::request::{AdoptedTask, Adoption};
 use scheduler_core::state::{Restored, State, UnknownVolume};
-use task_names::TaskName;
 use tokio::time::timeout;
 use webui::is_scheduler;
 
+use super::state_file;
 use super::state_uploads::StateUploads;
 use crate::batches;
 use crate::commands::backup;
@@ -62,6 +63,11 @@ pub(crate) enum Command {
         /// Leaves out the secrets that neither key decrypts, and lists them.
         #[arg(long, alias = "drop_lost_secrets")]
         drop_lost_secrets: bool,
+    },
+    /// Prints a service file with the work of the former programs `mesos services` and `mesos jobs`.
+    Convert {
+        /// Their --state.
+        file: PathBuf,
     },
     /// Lists the tasks and volumes that a restored state doesn't know.
     Unknown(Format),
@@ -110,6 +116,7 @@ impl Command {
                 restore(command, uploads, export, &keys, scheduler.cluster).await?;
                 print_lost_secrets(&lost)
             }
+            Self::Convert { file } => print_text(&state_file::convert(file)?),
             Self::Unknown(Format { json: true }) => {
                 print_pretty(&scheduler.get::<serde_json::Value>("unknown").await?)
             }

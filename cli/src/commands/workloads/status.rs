@@ -1,14 +1,12 @@
 //! `mesos status`.
 
 use std::error::Error;
-use std::time::Duration;
 
 use clap::Args;
 use client::cluster::Cluster;
 use scheduler_batch::api::BatchStatus;
 use scheduler_core::{BadName, Name};
 use scheduler_formats::status::Status;
-use tokio::time::{Instant, timeout_at};
 
 use super::words;
 use crate::batches::target::Target;
@@ -20,9 +18,6 @@ use crate::scheduler::owners::{candidates, workload_of};
 use crate::scheduler::volumes::resolve_folders;
 use crate::scheduler::{Scheduler, SchedulerError, Selection, Workloads as _, teams};
 use crate::table::table;
-
-/// Maximum time for reading the logs of all listed batches that the master has forgotten.
-const LOG_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Args)]
 pub(crate) struct Show {
@@ -192,7 +187,7 @@ impl Show {
                 .await;
         };
         let selected = match scheduler.select(name).await {
-            Ok(Selection::One(mut status)) if status.batch.is_none() => {
+            Ok(Selection::One(mut status)) => {
                 resolve_folders(cluster, &mut status.volumes).await;
                 return print_text(&match self.json {
                     true => format!("{:#}\n", serde_json::json!(status)),
@@ -250,14 +245,14 @@ impl Show {
         })
     }
 
-    async fn show_batch(&self, cluster: &Cluster, mut batch: Batch) -> Result<(), Box<dyn Error>> {
-        let outcome = batch.outcome(cluster).await?;
+    async fn show_batch(&self, cluster: &Cluster, batch: Batch) -> Result<(), Box<dyn Error>> {
+        let failures = batch.failures(cluster).await?;
         if !self.json {
-            return print_text(&BatchView::full(&batch, &outcome).to_string());
+            return print_text(&BatchView::full(&batch, &failures).to_string());
         }
-        let failed: Vec<_> = outcome.failures.iter().map(|it| &it.name).collect();
+        let failed: Vec<_> = failures.iter().map(|it| &it.name).collect();
         let json = serde_json::json!({
-            "name": batch.name, "is_over": batch.is_over(), "progress": outcome.progress, "failed": failed, "job": batch.job,
+            "name": batch.name, "is_over": batch.is_over(), "progress": batch.progress(), "failed": failed,
         });
         print_text(&format!("{json:#}\n"))
     }
@@ -272,25 +267,14 @@ impl Show {
             return print_list(all.iter(), listed.shown.iter());
         }
         // With the scheduler's URL, this command needs no master.
-        let mut batches = batches::list(&cluster.frameworks().await.unwrap_or_default(), &all);
+        let mut batches = batches::list(&cluster.frameworks().await.unwrap_or_default());
         let is_within = |name: &str| {
             self.name()
                 .is_none_or(|group| name.parse().is_ok_and(|name: Name| name.is_within(group)))
         };
-        batches.retain(|batch| batch.job.is_some() || (is_within(&batch.name) && !batch.is_over()));
-        let others = all.into_iter().filter(|it| it.batch.is_none());
-        let mut rows: Vec<_> = others.map(row).collect();
-        let deadline = Instant::now() + LOG_TIMEOUT;
-        for batch in &mut batches {
-            let mut progress = batch.progress();
-            if progress.is_none()
-                && let Ok(Ok(Some(logged))) =
-                    timeout_at(deadline, batch.logged_outcome(cluster)).await
-            {
-                progress = logged.progress;
-            }
-            rows.push(BatchView::brief(batch, progress).row());
-        }
+        batches.retain(|batch| is_within(&batch.name) && !batch.is_over());
+        let mut rows: Vec<_> = all.into_iter().map(row).collect();
+        rows.extend(batches.iter().map(|batch| BatchView::brief(batch).row()));
         rows.extend(listed.shown.iter().map(|batch| hosted::brief(batch).row()));
         if rows.is_empty() {
             return print_hint(

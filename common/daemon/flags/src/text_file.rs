@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
-pub use runtime_core::text_file::{Line, LineError, TextFile};
+pub use runtime_core::text_file::{Line, LineError, TextFile, decode};
 
 /// Maximum size of a file in bytes. A million commands fit.
 const MAX_BYTES: u64 = 256 << 20;

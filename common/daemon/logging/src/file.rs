@@ -7,7 +7,7 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::{env, process};
 
-use time::OffsetDateTime;
+use jiff::Timestamp;
 
 /// Maximum size of a file. Further lines go to a new one.
 const MAX_FILE_BYTES: u64 = 64 << 20;
@@ -35,7 +35,7 @@ impl LogFile {
         let prefix = directory.join(format!("{program}.{host}.{user}.log.{severity}"));
         let link = directory.join(format!("{program}.{severity}"));
         let mut paths = former(directory, &prefix)?;
-        let (path, current) = open(&prefix, &link, OffsetDateTime::now_utc())?;
+        let (path, current) = open(&prefix, &link, Timestamp::now())?;
         paths.push_back(path);
         let mut files = Self {
             prefix,
@@ -47,7 +47,7 @@ impl LogFile {
         Ok(files)
     }
 
-    fn rotate(&mut self, now: OffsetDateTime) -> io::Result<()> {
+    fn rotate(&mut self, now: Timestamp) -> io::Result<()> {
         let (path, file) = open(&self.prefix, &self.link, now)?;
         self.current = file;
         self.paths.push_back(path);
@@ -67,7 +67,7 @@ impl LogFile {
 impl Write for LogFile {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         if self.current.metadata()?.len() + line.len() as u64 > MAX_FILE_BYTES {
-            self.rotate(OffsetDateTime::now_utc())?;
+            self.rotate(Timestamp::now())?;
         }
         self.current.write(line)
     }
@@ -95,17 +95,9 @@ fn former(directory: &Path, prefix: &Path) -> io::Result<VecDeque<PathBuf>> {
 }
 
 /// Opens a file and points the link to it.
-fn open(prefix: &Path, link: &Path, now: OffsetDateTime) -> io::Result<(PathBuf, File)> {
-    let path = prefix.with_added_extension(format!(
-        "{}{:02}{:02}-{:02}{:02}{:02}.{}",
-        now.year(),
-        u8::from(now.month()),
-        now.day(),
-        now.hour(),
-        now.minute(),
-        now.second(),
-        process::id()
-    ));
+fn open(prefix: &Path, link: &Path, now: Timestamp) -> io::Result<(PathBuf, File)> {
+    let time = now.strftime("%Y%m%d-%H%M%S");
+    let path = prefix.with_added_extension(format!("{time}.{}", process::id()));
     let file = OpenOptions::new().create(true).append(true).open(&path)?;
     let new_link = path.with_added_extension("link");
     symlink(path.file_name().unwrap_or_default(), &new_link)?;
@@ -123,14 +115,14 @@ mod tests {
         let path = directory.path().join("a/b");
         let mut log = LogFile::create(&path, "x", "INFO").unwrap();
         for second in 1_700_000_000..1_700_000_020 {
-            let date = OffsetDateTime::from_unix_timestamp(second).unwrap();
+            let date = Timestamp::from_second(second).unwrap();
             log.rotate(date).unwrap();
         }
         assert_eq!(fs::read_dir(&path).unwrap().count(), MAX_FILES + 1);
         LogFile::create(&path, "x", "INFO").unwrap();
         assert_eq!(fs::read_dir(&path).unwrap().count(), MAX_FILES + 1);
         let mut log = LogFile::create(&path, "x", "INFO").unwrap();
-        let date = OffsetDateTime::from_unix_timestamp(2_000_000_000).unwrap();
+        let date = Timestamp::from_second(2_000_000_000).unwrap();
         log.rotate(date).unwrap();
         let name = fs::read_link(path.join("x.INFO")).unwrap();
         let name = name.to_str().unwrap();

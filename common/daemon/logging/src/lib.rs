@@ -14,8 +14,8 @@ use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 use std::{fmt, panic};
 
+use jiff::Timestamp;
 use thiserror::Error;
-use time::OffsetDateTime;
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 use tracing::level_filters::LevelFilter;
@@ -373,20 +373,14 @@ fn glog_line(event: &Event<'_>, notice: &str) -> Result<String, fmt::Error> {
         Level::WARN => 'W',
         _ => 'I',
     };
-    let now = OffsetDateTime::now_utc();
+    let now = Timestamp::now().strftime("%m%d %T%.6f");
     let path = metadata.file().unwrap_or_default();
     let mut text = String::new();
     DefaultFields::new().format_fields(Writer::new(&mut text), event)?;
     text.truncate(text.floor_char_boundary(MAX_TEXT_BYTES));
     let text = on_one_line(text);
     Ok(format!(
-        "{severity}{:02}{:02} {:02}:{:02}:{:02}.{:06} {:>5} {}:{}] {text}{notice}\n",
-        u8::from(now.month()),
-        now.day(),
-        now.hour(),
-        now.minute(),
-        now.second(),
-        now.microsecond(),
+        "{severity}{now} {:>5} {}:{}] {text}{notice}\n",
         rustix::thread::gettid().as_raw_nonzero(),
         path.rsplit('/').next().unwrap_or(path),
         metadata.line().unwrap_or_default(),

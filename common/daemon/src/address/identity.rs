@@ -29,23 +29,28 @@ const OWN: [&str; 4] = [
 pub(super) struct Identity {
     /// Whether Apache Mesos has used the work directory before our daemons.
     pub(super) has_moved: bool,
+    /// Whether release 1.14 or an earlier one has used the work directory. Its agent is registered by that release's name.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_earlier_name: bool,
     /// The first address with its name, for a start during an outage of DNS.
     first: Option<(IpAddr, String)>,
 }
 
 impl Identity {
-    /// Returns `None` for a work directory that release 1.14 or an earlier one has used.
-    pub(super) fn of(work_dir: &Path) -> Option<Self> {
-        if let Ok(bytes) = fs::read(work_dir.join(RECORD)) {
-            return serde_json::from_slice(&bytes).ok();
+    /// Returns the recorded identity, or else derives one from the files in the work directory.
+    pub(super) fn of(work_dir: &Path) -> Self {
+        let recorded = fs::read(work_dir.join(RECORD)).ok();
+        if let Some(identity) = recorded.and_then(|bytes| serde_json::from_slice(&bytes).ok()) {
+            return identity;
         }
         let has = |entry: &&str| work_dir.join(entry).exists();
-        let has_moved = OF_APACHE.iter().any(has);
-        let is_first = !OWN.iter().any(has) && (has_moved || !choice::has_state(work_dir));
-        is_first.then_some(Self {
-            has_moved,
+        let is_apaches = OF_APACHE.iter().any(has);
+        let is_first = !OWN.iter().any(has) && (is_apaches || !choice::has_state(work_dir));
+        Self {
+            has_moved: is_apaches && is_first,
+            has_earlier_name: !is_first,
             first: None,
-        })
+        }
     }
 
     /// Records a new identity.
@@ -59,7 +64,7 @@ impl Identity {
 
     /// Returns the name to which an address resolves, as Apache Mesos does.
     pub(super) fn host_name(&self, ip: IpAddr) -> String {
-        if ip.is_loopback() && !self.has_moved {
+        if self.has_earlier_name || (ip.is_loopback() && !self.has_moved) {
             return earlier_host_name(ip);
         }
         let first = self.first.clone().filter(|(first, _)| *first == ip);
@@ -121,12 +126,15 @@ mod tests {
             (&["meta/slaves", "meta/agent.redb"], None),
         ] {
             let folder = folder_with(entries);
-            let has_moved = || Identity::of(folder.path()).map(|identity| identity.has_moved);
+            let has_moved = || {
+                let identity = Identity::of(folder.path());
+                (!identity.has_earlier_name).then_some(identity.has_moved)
+            };
             assert_eq!(has_moved(), expected, "{entries:?}");
-            if let Some(identity) = Identity::of(folder.path()) {
-                let ip = IpAddr::from([192, 0, 2, 1]);
-                identity.record(ip, "a", folder.path()).unwrap();
-            }
+            let ip = IpAddr::from([192, 0, 2, 1]);
+            Identity::of(folder.path())
+                .record(ip, "a", folder.path())
+                .unwrap();
             fs::create_dir_all(folder.path().join("registry_copy")).unwrap();
             assert_eq!(has_moved(), expected, "{entries:?}");
         }

@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 
 use extensions::output::Stream;
-use task_process::times::{LogLock, Note};
+use task::times::{LogLock, Note};
 
 use super::{Open, Start};
 use crate::FilesError;

@@ -1,7 +1,7 @@
 //! Limits on a container's processors, memory and processes.
 
-use engine::limits;
-use engine::settings::ExecutorSettings;
+use docker::limits;
+use docker::settings::ExecutorSettings;
 use messages::v1::TaskInfo;
 use model::resources::Resources;
 

@@ -1,6 +1,6 @@
 //! The network, ports and name servers of a container.
 
-use engine::settings::DefaultDns;
+use docker::settings::DefaultDns;
 use messages::v1::container_info::DockerInfo;
 use messages::v1::container_info::docker_info::Network;
 use messages::v1::{ContainerInfo, NetworkInfo, TaskInfo};

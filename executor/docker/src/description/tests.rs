@@ -1,4 +1,4 @@
-use engine::settings::{DefaultDns, Dns};
+use docker::settings::{DefaultDns, Dns};
 use messages::json::from_value;
 use model::Role;
 use model::resources::Resources;

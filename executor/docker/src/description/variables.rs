@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 
-use engine::VariableError;
-use engine::settings::ExecutorSettings;
+use docker::VariableError;
+use docker::settings::ExecutorSettings;
 use messages::v1::TaskInfo;
 use messages::v1::environment::variable::Type;
 use model::docker_variables::SETTINGS;
@@ -40,7 +40,7 @@ impl ContainerVariables {
         let environment = task.command.iter().flat_map(|it| &it.environment);
         for variable in environment.flat_map(|it| &it.variables) {
             let is_secret = variable.r#type() == Type::Secret;
-            match engine::value_of(variable) {
+            match docker::value_of(variable) {
                 // Apache Mesos leaves every secret empty.
                 Err(error) if is_secret => {
                     warn!("{error}, so it is empty");

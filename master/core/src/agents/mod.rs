@@ -12,12 +12,12 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use extensions::machine_names;
 use imbl::OrdMap;
 use messages::v1;
 use model::Resources;
 use model::ids::{AgentId, FrameworkId, TaskId};
 use runtime_core::{Pid, Time};
-use task_names::machine;
 
 pub(crate) use agent::Arrival;
 pub use agent::{Agent, AgentConnection};
@@ -84,8 +84,8 @@ impl AgentsView {
     /// Returns the name of an agent's machine, if it has one and the master knows it.
     pub fn machine_name(&self, id: &AgentId) -> Option<&str> {
         match (self.get(id), self.recovered.get(id)) {
-            (Some(agent), _) => machine::name(agent.info().attributes()),
-            (None, Some(info)) => machine::name(&info.attributes),
+            (Some(agent), _) => machine_names::name(agent.info().attributes()),
+            (None, Some(info)) => machine_names::name(&info.attributes),
             (None, None) => self.last_seen(id)?.name.as_deref(),
         }
     }
@@ -124,12 +124,6 @@ impl AgentsView {
     /// Returns a registered agent.
     pub fn get(&self, id: &AgentId) -> Option<&Arc<Agent>> {
         self.registered.get(id)
-    }
-
-    /// Returns whether this master removed the agent. Only a limited number of removals is
-    /// remembered.
-    pub fn was_removed(&self, id: &AgentId) -> bool {
-        self.removed.contains(id)
     }
 
     /// Returns the total resources of all registered agents. Contains scalars only, because ports

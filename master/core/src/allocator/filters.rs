@@ -30,7 +30,7 @@ struct Filter {
 /// The filters on one agent.
 #[derive(Debug, Clone, Default)]
 pub(super) struct AgentFilters {
-    by_client: BTreeMap<ClientKey, SmallVec<[Filter; 1]>>,
+    by_client: BTreeMap<ClientKey, SmallVec<Filter, 1>>,
     /// The resources that were refused last. Frameworks often refuse the same resources one after
     /// the other, so the value is shared between their filters.
     last: Option<Arc<Resources>>,
@@ -74,7 +74,7 @@ impl AgentFilters {
         filters.iter().map(|filter| filter.expires).max()
     }
 
-    fn take(&mut self, key: ClientKey) -> SmallVec<[Filter; 1]> {
+    fn take(&mut self, key: ClientKey) -> SmallVec<Filter, 1> {
         let taken = self.by_client.remove(&key).unwrap_or_default();
         if self.by_client.is_empty() {
             self.last = None;

@@ -229,7 +229,7 @@ impl Allocator {
     }
 }
 
-type Parts = SmallVec<[(ClientKey, Role, Resources); 1]>;
+type Parts = SmallVec<(ClientKey, Role, Resources), 1>;
 
 /// Resources that a framework does not hold, although the master says so.
 #[derive(Debug, Clone, PartialEq)]

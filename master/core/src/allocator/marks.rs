@@ -17,7 +17,7 @@ use super::slots::{Slot, SlotSet};
 const MAX_CLIENTS: usize = 16;
 
 /// A few clients, unordered.
-pub(super) type Clients = SmallVec<[ClientKey; 2]>;
+pub(super) type Clients = SmallVec<ClientKey, 2>;
 
 /// The clients to consider for an agent.
 #[derive(Debug, Clone, PartialEq)]

@@ -19,7 +19,7 @@ pub(super) struct Grant {
     pub(super) resources: Resources,
 }
 
-pub(super) type Grants = SmallVec<[Grant; 1]>;
+pub(super) type Grants = SmallVec<Grant, 1>;
 
 /// An agent's remaining free resources during a run, and the grants made from them.
 pub(super) struct Left<'a> {

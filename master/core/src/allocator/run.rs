@@ -178,7 +178,7 @@ impl Allocator {
     /// Offers an agent to the frameworks with claims, whatever their shares are.
     fn meet_claims(&mut self, run: &mut Run, agent: Slot, rng: &mut impl Rng) {
         for key in self.claimants_of(agent) {
-            let turns = self.turns_of(&Clients::from_slice(&[key]));
+            let turns = self.turns_of(&Clients::from([key]));
             self.offer_agent(run, agent, turns, Audience::Claimant(key.framework), rng);
         }
     }

@@ -87,7 +87,7 @@ impl Allocator {
                 .may_be_offered(key.role)
                 .then_some((key, client.leaf))
         };
-        let mut clients: SmallVec<[(ClientKey, NodeId); 2]> =
+        let mut clients: SmallVec<(ClientKey, NodeId), 2> =
             clients.iter().filter_map(|&key| leaf(key)).collect();
         clients.sort_unstable_by(|&a, &b| self.roles.compare(b, a));
         Turns::Listed {

@@ -1,7 +1,8 @@
 //! The tasks that a confined framework may launch. They get no more than the scheduler gives a team's services.
 
 use extensions::hosted::{self, OWNER_LABEL};
-use extensions::{Extension, results};
+use extensions::results;
+use extensions::task_names::TaskName;
 use messages::v1::container_info::Type as ContainerType;
 use messages::v1::volume::source::Type as SourceType;
 use messages::v1::{ContainerInfo, ExecutorInfo, Resource, TaskInfo, Volume, executor_info};
@@ -11,7 +12,6 @@ use model::image_rules::{ImageRules, USER_LABEL, image_user};
 use model::sandbox::TASK_FILES_URI;
 use model::teams::{self, LOGIN_LABEL};
 use model::uploads::is_upload;
-use task_names::TaskName;
 
 use super::Confinement;
 use crate::checks::{LaunchError, commands_of};
@@ -109,8 +109,8 @@ impl Confinement<'_> {
         } else if has_image || is_nested {
             // An image has its own users, and the executor of a group may run as the whole team's.
             " with an image, or in a group of tasks".to_owned()
-        } else if !Extension::PersonalUsers.is_in(agent_release) {
-            let since = Extension::PersonalUsers.since();
+        } else if !extensions::is_supported_by(agent_release) {
+            let since = extensions::FIRST_RELEASE;
             format!(" on an agent of a release before {since}. Upgrade that agent")
         } else {
             return Ok(());

@@ -1,7 +1,5 @@
 //! Metrics of a framework.
 
-use std::fmt::Write as _;
-
 use messages::v1::TaskState;
 use messages::v1::offer::operation::Type as Operation;
 use messages::v1::scheduler::Event;
@@ -100,7 +98,7 @@ impl Framework {
     pub(crate) fn write_metrics(&self, mut out: impl FnMut(String, u64)) {
         let prefix = format!(
             "frameworks/{}/{}/",
-            percent_encoded(&self.info.name),
+            runtime_core::percent::encode(&self.info.name),
             self.id
         );
         let mut out = |key: &str, count: u64| out(format!("{prefix}{key}"), count);
@@ -136,58 +134,5 @@ impl Framework {
                 out(&format!("tasks/active/{name}"), count);
             }
         }
-    }
-}
-
-/// Percent-encodes non-ASCII bytes and characters that are special in URLs.
-fn percent_encoded(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        match byte {
-            0..=0x20
-            | 0x80..
-            | b'$'
-            | b'&'
-            | b'+'
-            | b','
-            | b'/'
-            | b':'
-            | b';'
-            | b'='
-            | b'?'
-            | b'@'
-            | b'"'
-            | b'<'
-            | b'>'
-            | b'#'
-            | b'%'
-            | b'{'
-            | b'}'
-            | b'|'
-            | b'\\'
-            | b'^'
-            | b'~'
-            | b'['
-            | b']'
-            | b'`' => {
-                // Writing to a string can't fail.
-                let _ = write!(out, "%{byte:02X}");
-            }
-            _ => out.push(char::from(byte)),
-        }
-    }
-    out
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn names_are_percent_encoded() {
-        assert_eq!(
-            percent_encoded("my app/1.0 (ü)"),
-            "my%20app%2F1.0%20(%C3%BC)"
-        );
     }
 }

@@ -52,16 +52,6 @@ impl Request<'_> {
                 framework.id()
             ));
         }
-        // Only our first agents have this combination. They ignore volumes.
-        if !self.agent.applies_operations()
-            && self
-                .agent
-                .capabilities()
-                .has(Capability::TaskResourceLimits)
-        {
-            let why = "The agent is of a release without persistent volumes. Upgrade it first";
-            return Err(why.to_owned());
-        }
         match self.missing_capability(volume) {
             Some((kind, capability)) => Err(format!(
                 "Volume {volume} with {kind} cannot be created on an agent without {capability} \

@@ -7,7 +7,7 @@ use master_core::agents::Agent;
 use master_core::frameworks::Framework;
 use messages::v1::TaskState;
 use model::acls::Action;
-use model::concealed::Setting;
+use model::concealed;
 use model::ids::{FrameworkId, TaskId};
 use model::task_state::TaskStateExt as _;
 use model::usage::History;
@@ -134,7 +134,7 @@ pub(super) fn task(visit: &Visit<'_>) -> Option<String> {
         || shell::authorize(&visit.seen, &visit.site.about, &task).is_ok();
     let command = task.task.command();
     let command = command.filter(|_| task.authorize_command(&visit.site.about).is_ok());
-    let command = command.filter(|_| !Setting::Command.is_concealed_in(&proto));
+    let command = command.filter(|_| !concealed::is_command_concealed(&proto));
     let history = proto.statuses.iter().map(|status| HistoryEntry {
         time: status.timestamp.unwrap_or(visit.now),
         text: task_reason::describe(status),

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use extensions::machine_names;
 use master_core::Snapshot;
 use master_core::frameworks::Framework;
 use runtime::http::{Request, Response};
-use task_names::machine;
 use webui::links::{TO_SCHEDULER, location};
 use webui::{Query, SchedulersView, is_scheduler, scheduler_table};
 
@@ -63,7 +63,12 @@ pub(super) fn machine_names(site: &Site, request: &Request) -> Response {
     let agents = snapshot.agents.registered().values();
     let names: BTreeMap<_, _> = agents
         .filter(|agent| hosts.contains(agent.hostname()))
-        .filter_map(|agent| Some((agent.hostname(), machine::name(agent.info().attributes())?)))
+        .filter_map(|agent| {
+            Some((
+                agent.hostname(),
+                machine_names::name(agent.info().attributes())?,
+            ))
+        })
         .collect();
     Response::json(&names)
 }

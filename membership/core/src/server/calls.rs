@@ -10,7 +10,6 @@ pub(super) mod tokens;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use model::release::RELEASE;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -20,7 +19,7 @@ use super::reports::Reports;
 use crate::authority::Member;
 use crate::cluster::Cluster;
 use crate::protocol::{Call, Password, Refusal, Request};
-use crate::roster::{FORMAT_WITH_REVISIONS, FORMAT_WITH_TEAMS, Roster};
+use crate::roster::Roster;
 
 /// Maximum number of entries in the roster, including removed and revoked ones.
 const MAX_ENTRIES: usize = 100_000;
@@ -176,34 +175,13 @@ impl<'a> Handler<'a> {
         &self.cluster().roster
     }
 
-    /// Checks that all servers read a version of the roster.
-    fn check_format(&self, format: u32) -> Result<(), Refusal> {
-        if format <= self.roster().format().max(FORMAT_WITH_TEAMS) {
-            return Ok(());
-        }
-        match self.peers.first_unable_to_read(format, self.roster()) {
-            None => Ok(()),
-            Some(server) => refuse(
-                409,
-                format!(
-                    "This needs Mesos {RELEASE} on all servers, and {server} has not answered with that. Upgrade or start it, and try again in ten seconds."
-                ),
-            ),
-        }
-    }
-
-    /// Makes a change, unless another server may not read its format.
-    fn commit(&mut self, mut change: Roster) -> Result<(), Refusal> {
-        self.check_format(change.format())?;
-        // Earlier releases order entries by their times alone, and so must all servers until the last one is upgraded.
-        if let Some(revision) = self
-            .revision
-            .filter(|_| self.check_format(FORMAT_WITH_REVISIONS).is_ok())
-        {
+    /// Makes a change, at the revision of this call. Returns the empty response.
+    fn commit(&mut self, mut change: Roster) -> Value {
+        if let Some(revision) = self.revision {
             change.set_revision(revision);
         }
         self.write(change);
-        Ok(())
+        Value::Null
     }
 
     fn write(&mut self, change: Roster) {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 use crate::protocol::GossipResponse;
-use crate::roster::{FORMAT_WITH_TEAMS, Roster};
+use crate::roster::Roster;
 
 /// Maximum number of unanswered requests to one server. It is left out of further rounds meanwhile.
 const MAX_OPEN_REQUESTS: usize = 8;
@@ -13,8 +13,6 @@ const MAX_OPEN_REQUESTS: usize = 8;
 #[derive(Debug, Default)]
 pub(super) struct Peer {
     open_requests: usize,
-    /// The latest version of the roster that it reads. 0 until it has responded.
-    format: u32,
     /// Whether this server has merged its roster.
     is_merged: bool,
     /// The latest round in which it has responded.
@@ -73,7 +71,6 @@ impl Peers {
         peer.is_merged |= has_compared;
         if round > peer.round {
             peer.round = round;
-            peer.format = response.format.unwrap_or(FORMAT_WITH_TEAMS);
             peer.restarts_zookeeper = response.restarts_zookeeper;
             peer.has_expired_zookeeper = response.has_expired_zookeeper;
         }
@@ -88,19 +85,6 @@ impl Peers {
     pub(super) fn heard_since(&self, round: u64) -> impl Iterator<Item = (Ipv4Addr, &Peer)> {
         let all = self.peers.iter();
         all.filter_map(move |(address, it)| (it.round >= round).then_some((*address, it)))
-    }
-
-    /// Returns a server that has joined, and is not known to read this version of the roster.
-    pub(super) fn first_unable_to_read(&self, format: u32, roster: &Roster) -> Option<Ipv4Addr> {
-        let mut others = roster.joined_servers().filter(|it| *it != self.own_address);
-        others.find(|address| self.peers.get(address).is_none_or(|it| it.format < format))
-    }
-
-    /// Returns whether a server has responded that reads only earlier versions of the roster.
-    pub(super) fn has_older_than(&self, format: u32) -> bool {
-        self.peers
-            .values()
-            .any(|it| (1..format).contains(&it.format))
     }
 
     /// Returns whether this server has merged enough rosters to have each change that the replaced one had confirmed.

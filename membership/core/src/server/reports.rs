@@ -38,8 +38,6 @@ pub(super) struct Reports {
     now: Duration,
     /// Time after which a machine counts as silent or behind.
     timeout: Duration,
-    /// Whether a server of an earlier release runs, which forwards no reports.
-    is_incomplete: bool,
 }
 
 impl Reports {
@@ -82,15 +80,10 @@ impl Reports {
     }
 
     /// Follows the roster's machines, and returns those that are silent or behind.
-    pub(super) fn review(
-        &mut self,
-        cluster: &Cluster,
-        is_incomplete: bool,
-    ) -> Vec<(Ipv4Addr, MachineState)> {
+    pub(super) fn review(&mut self, cluster: &Cluster) -> Vec<(Ipv4Addr, MachineState)> {
         let roster = &cluster.roster;
         let interval = cluster.refresh_seconds().min(*REFRESH_SECONDS.end());
-        (self.timeout, self.is_incomplete) =
-            (GRACE + 2 * Duration::from_secs(interval), is_incomplete);
+        self.timeout = GRACE + 2 * Duration::from_secs(interval);
         self.machines.retain(|it, _| roster.machine(*it).is_some());
         let joined = roster.machines.iter().filter(|(_, it)| it.value.is_some());
         for (address, _) in joined {
@@ -127,10 +120,7 @@ impl Reports {
         let Some(heard) = self.machines.get(&address) else {
             return MachineState::Pending;
         };
-        let is_silent = self.age(heard.time) > self.timeout;
-        if self.is_incomplete && (is_silent || heard.source == Source::Awaited) {
-            MachineState::Unknown
-        } else if is_silent {
+        if self.age(heard.time) > self.timeout {
             MachineState::Silent(self.age(heard.time).as_secs())
         } else if let Some(error) = &heard.report.error {
             MachineState::Behind(error.clone())

@@ -23,7 +23,7 @@ use super::replica::Replica;
 use super::reports::Reports;
 use super::{CallId, Effect, RoundId};
 use crate::protocol::{AGENT_PORT, Call, Gossip, GossipResponse, PORT, Refusal, Request};
-use crate::roster::{FORMAT_WITH_REVISIONS, Roster};
+use crate::roster::Roster;
 use crate::wall_time;
 
 /// Maximum duration of a round. A call waits for at most four, and its client for ten seconds.
@@ -289,7 +289,7 @@ impl Rounds {
         if !responses.is_empty() {
             // Sends the whole roster, because a revision implies all earlier changes.
             let roster = parts.replica.roster();
-            let is_whole = written.is_some() && roster.format() >= FORMAT_WITH_REVISIONS;
+            let is_whole = written.is_some();
             let gossip = Gossip {
                 change: if is_whole { roster.clone() } else { changes },
                 revision: written,

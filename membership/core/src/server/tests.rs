@@ -8,7 +8,7 @@ use super::*;
 use crate::authority::{Authority, DAY, new_key};
 use crate::people::{Rank, TeamAccess};
 use crate::protocol::{Grant, JoinResponse, MachineProof, Password, Request};
-use crate::roster::{FORMAT_WITH_REVISIONS, Roster};
+use crate::roster::Roster;
 use crate::secret::Secret;
 use crate::token::{Ticket, TokenKind};
 
@@ -434,7 +434,7 @@ fn a_member_logs_in_with_its_token_until_it_is_removed() {
     assert!(forged.unwrap_err().contains("did not make"));
     assert_eq!(
         json(&**server.servers[0].replica.cluster())["version"],
-        FORMAT_WITH_REVISIONS
+        FORMAT
     );
 
     server.now += MINUTE;
@@ -542,13 +542,11 @@ fn a_unix_user_needs_the_latest_format_and_ends_with_its_login() {
         let refusal = ask(&mut server, caller, request).unwrap_err();
         assert!(refusal.contains(words), "{refusal}");
     }
-    assert_eq!(server.roster().format(), FORMAT_WITH_REVISIONS);
 
     ask(&mut server, "admin", set("ann", Some("asmith"))).unwrap();
     server.tick();
     for roster in server.servers.iter().map(|it| it.replica.roster()) {
         assert_eq!(roster.unix_users()["ann"], "asmith");
-        assert_eq!(roster.format(), FORMAT);
     }
     ask(&mut server, "admin", Request::RemoveLogin("ann".to_owned())).unwrap();
     ask(&mut server, "admin", add()).unwrap();

@@ -18,19 +18,17 @@ const PROGRAMS: &[Program] = &[
     ("mesos", cli::commands::main),
     ("mesos-agent", agent::main),
     ("mesos-default-executor", || executor::default_main().into()),
-    ("mesos-docker-executor", || docker_executor::main().into()),
+    ("mesos-docker-executor", || executor_docker::main().into()),
     ("mesos-execute", cli::execute::main),
     ("mesos-fetcher", fetcher::main),
-    ("mesos-jobs", frameworks::jobs_main),
     // For workflow engines, whose command for cancelling is a single word.
     ("mesos-kill", cli::commands::main),
     ("mesos-local", cli::local::main),
     ("mesos-master", master::main),
     ("mesos-proxy", scheduler::proxy::main),
     ("mesos-resolver", resolver::main),
-    ("mesos-run", frameworks::run_main),
+    ("mesos-run", run::main),
     ("mesos-scheduler", scheduler::server::main),
-    ("mesos-services", frameworks::services_main),
     ("mesos-slave", agent::main),
 ];
 

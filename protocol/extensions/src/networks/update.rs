@@ -90,7 +90,7 @@ pub enum Obstacle {
         route: String,
     },
     /// The agent has no actor for these messages. Only a scheduler concludes that.
-    #[error("the agent's release has no networks for groups; upgrade it to 1.13 or later")]
+    #[error("the agent's release has no networks for groups; upgrade it to 1.15 or later")]
     OldRelease,
     /// Anything else, in words.
     #[error("{0}")]

@@ -12,49 +12,20 @@ fn refusal(body: &str) -> String {
 }
 
 #[test]
-fn text_that_is_not_json_is_quoted_from_where_the_parser_stopped() {
-    for (body, near) in [
-        ("nope", "1 near: ope"),
-        ("{nope", "1 near: nope"),
-        (r#"{"type":nul}"#, "1 near: }"),
-        (r#"{"type":"SUBSCRIBE""#, "1 near: "),
-        ("", "1 near: "),
-        ("   ", "1 near: "),
-        ("{\n\"a\":\n@ x\ny}", "3 near: @ x"),
-        ("\"abc", "1 near: "),
-        (r#"{"a":"\q"}"#, "1 near: \"}"),
-        (r#"{"a":+1}"#, "1 near: +1}"),
-        (r#"{"a":1.2.3}"#, "1 near: }"),
-        ("[1,2", "1 near: "),
-        ("[1 2]", "1 near: 2]"),
-        (r#"{"a" 1}"#, "1 near: 1}"),
-        ("{\"a\":\"\u{1}\"}", "1 near: \"}"),
-        (r#"{"type":"\ud800"}"#, "1 near: \"}"),
-        (r#"{"a":"\u12G4"}"#, "1 near: G4\"}"),
-        ("tru", "1 near: "),
-        (r#"{"a":[1,2,]}"#, "1 near: ]}"),
-        (r#"{"a":1,}"#, "1 near: }"),
+fn invalid_json_is_refused_with_its_place() {
+    for (body, place) in [
+        ("", "line 1 column 0"),
+        ("{\n\"a\":\n@ x\ny}", "line 3 column 1"),
+        (r#"{"a":1,}"#, "line 1 column 8"),
+        (r#"{"type":"SUBSCRIBE"} x y"#, "line 1 column 22"),
+        (r#"{"type":1e999}"#, "line 1 column 13"),
     ] {
-        let text = format!("Failed to parse body into JSON: syntax error at line {near}");
-        assert_eq!(refusal(body), text, "{body}");
+        let text = refusal(body);
+        assert!(
+            text.starts_with("Failed to parse body into JSON: ") && text.ends_with(place),
+            "{text}"
+        );
     }
-}
-
-#[test]
-fn trailing_text_after_json_is_refused() {
-    assert_eq!(
-        refusal(r#"{"type":"SUBSCRIBE"} x y"#),
-        "Failed to parse body into JSON: \
-         Parsed JSON included non-whitespace trailing characters:  x y"
-    );
-}
-
-#[test]
-fn a_number_out_of_range_is_refused() {
-    assert_eq!(
-        refusal(r#"{"type":1e999}"#),
-        "Failed to parse body into JSON: Value out of range"
-    );
 }
 
 #[test]
@@ -128,14 +99,14 @@ fn strings_that_should_be_numbers_or_booleans_are_quoted() {
             "checkpoint",
             "maybe",
             "boolean",
-            "syntax error at line 1 near: maybe",
+            "expected value at line 1 column 1",
         ),
         ("checkpoint", "3", "boolean", "Unexpected JSON type parsed"),
         (
             "failover_timeout",
             "abc",
             "number",
-            "syntax error at line 1 near: abc",
+            "expected value at line 1 column 1",
         ),
         (
             "failover_timeout",

@@ -19,7 +19,7 @@ const MAX_SINGLE_INSERTS: usize = 16;
 /// Resources that differ only in their amount are merged, and empty ones are dropped. The
 /// collection is sorted by `Resource::order`.
 #[derive(Debug, Clone, Default)]
-pub struct Resources(pub(super) SmallVec<[Resource; INLINE_RESOURCES]>);
+pub struct Resources(pub(super) SmallVec<Resource, INLINE_RESOURCES>);
 
 impl Resources {
     /// Creates an empty collection.
@@ -310,7 +310,7 @@ impl<'a> IntoIterator for &'a Resources {
 
 impl IntoIterator for Resources {
     type Item = Resource;
-    type IntoIter = smallvec::IntoIter<[Resource; INLINE_RESOURCES]>;
+    type IntoIter = smallvec::IntoIter<Resource, INLINE_RESOURCES>;
 
     fn into_iter(self) -> Self::IntoIter {
         self.0.into_iter()

@@ -72,7 +72,7 @@ fn reservation_key(reservation: &Reservation) -> impl Ord + '_ {
 /// Returns the labels in sorted order, because the given order is irrelevant.
 pub(crate) fn sorted_labels(labels: &v1::Labels) -> impl Ord + '_ {
     let pairs = labels.labels.iter().map(|label| (&label.key, &label.value));
-    let mut pairs: SmallVec<[_; 4]> = pairs.collect();
+    let mut pairs: SmallVec<_, 4> = pairs.collect();
     pairs.sort_unstable();
     pairs
 }

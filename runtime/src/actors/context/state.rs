@@ -58,8 +58,6 @@ pub(crate) struct Core<A: Actor> {
     tasks: HashMap<u64, (AbortHandle, Option<Call<A>>)>,
     /// The actor's own requests, by the keys of the tasks that wait for their timeouts.
     asked: HashMap<u64, OnAnswer<A>>,
-    /// The response's name and envelope, while a handler of [`on_request_later`](crate::Declaration::on_request_later) runs.
-    pub(crate) reply_due: Option<(&'static str, Envelope)>,
     next_task: u64,
     pub(super) rng: Option<Box<StdRng>>,
 }
@@ -77,7 +75,6 @@ impl<A: Actor> Core<A> {
             stop_timer: None,
             peer: None,
             request: None,
-            reply_due: None,
             notes: None,
             created: Instant::now(),
             tasks: HashMap::new(),

@@ -93,11 +93,6 @@ impl Rules {
         Self::default()
     }
 
-    /// Drops messages.
-    pub fn drop_all(&self, pattern: Pattern) -> Rule {
-        self.add(pattern, Verdict::Drop, None)
-    }
-
     /// Drops the first `count` messages.
     pub fn drop_first(&self, count: u64, pattern: Pattern) -> Rule {
         self.add(pattern, Verdict::Drop, Some(count))

@@ -47,12 +47,12 @@ thread_local! {
 }
 
 /// Returns the mark of the event that this thread handles.
-pub fn current() -> Option<Mark> {
+pub(crate) fn current() -> Option<Mark> {
     CURRENT.get()
 }
 
 /// Runs `work` as part of the event with this mark.
-pub fn within<T>(mark: Option<Mark>, work: impl FnOnce() -> T) -> T {
+pub(crate) fn within<T>(mark: Option<Mark>, work: impl FnOnce() -> T) -> T {
     let before = CURRENT.replace(mark);
     let result = work();
     CURRENT.set(before);
@@ -60,12 +60,12 @@ pub fn within<T>(mark: Option<Mark>, work: impl FnOnce() -> T) -> T {
 }
 
 /// Changes the mark for the rest of the event that this thread handles.
-pub fn replace(mark: Mark) {
+pub(crate) fn replace(mark: Mark) {
     CURRENT.set(Some(mark));
 }
 
 /// The port that decides which events belong to traces.
-pub trait Sampler: Send + Sync {
+pub(crate) trait Sampler: Send + Sync {
     /// Returns a flag that is set while traces may begin. Otherwise, only the effects of marked events
     /// reach [`Self::mark`].
     fn may_begin(&self) -> Arc<AtomicBool>;

@@ -11,7 +11,7 @@ use crate::actors::records::drops::Reason;
 use crate::actors::records::waiting::Waiting;
 
 /// Records the events that its [`Sampler`] has marked. It sees no others.
-pub trait Recorder: Sampler {
+pub(crate) trait Recorder: Sampler {
     /// Returns the mark for the effects of an event that carries `cause`.
     fn below(&self, cause: Mark) -> Mark;
 
@@ -23,7 +23,7 @@ pub trait Recorder: Sampler {
 }
 
 /// An event that an actor has handled.
-pub struct Handling<'a> {
+pub(crate) struct Handling<'a> {
     /// The actor.
     pub actor: &'a Pid,
     /// The event, as it waited in the mailbox.

@@ -19,7 +19,7 @@ const MAX_REASON_BYTES: usize = 300;
 
 /// The reason why a message was dropped.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Reason {
+pub(crate) enum Reason {
     /// No actor of the node has the name.
     NoSuchActor,
     /// The actor has no handler for it.

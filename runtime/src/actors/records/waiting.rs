@@ -75,7 +75,7 @@ impl Kind {
 }
 
 /// Returns the name of the function `F`, or of the function in which the closure `F` is written.
-pub fn name_of<F>(_: &F) -> &'static str {
+pub(crate) fn name_of<F>(_: &F) -> &'static str {
     last_segment(std::any::type_name::<F>())
 }
 

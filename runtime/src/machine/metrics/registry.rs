@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The port by which a node publishes its numbers, under names such as `runtime/messages_sent`.
-pub trait Registry {
+pub(crate) trait Registry {
     /// Publishes a counter, which starts at 0.
     fn counter(&self, name: &str) -> Counter;
 
@@ -13,8 +13,10 @@ pub trait Registry {
 }
 
 /// A registry that publishes nothing.
+#[cfg(test)]
 pub(crate) struct Unpublished;
 
+#[cfg(test)]
 impl Registry for Unpublished {
     fn counter(&self, _name: &str) -> Counter {
         Counter::default()

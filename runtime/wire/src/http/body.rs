@@ -1,7 +1,6 @@
 //! Request bodies, with a length or in chunks.
 
 use super::HttpError;
-use crate::percent::hex_digit;
 
 /// Maximum number of digits of a chunk's size.
 const SIZE_DIGITS: u8 = 16;
@@ -124,7 +123,7 @@ impl BodyDecoder {
     /// Returns the state after a byte of framing.
     fn after(&mut self, byte: u8) -> Result<State, HttpError> {
         Ok(match (self.state, byte) {
-            (State::Size { size, digits }, _) => match (hex_digit(byte), byte) {
+            (State::Size { size, digits }, _) => match (char::from(byte).to_digit(16), byte) {
                 (Some(_), _) if digits == SIZE_DIGITS => {
                     return Err(HttpError::BadChunk("its size has too many digits"));
                 }

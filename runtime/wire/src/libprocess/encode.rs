@@ -3,9 +3,13 @@
 use std::io::Write as _;
 use std::net::SocketAddr;
 
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+
 use super::sender;
-use crate::percent::encode_if;
 use crate::{Codec, Pid};
+
+const BREAKS_PATH: &AsciiSet = &CONTROLS.add(b' ').add(b'?').add(b'#');
+const BREAKS_SEGMENT: &AsciiSet = &BREAKS_PATH.add(b'/').add(b'%');
 
 /// Appends a message to `out`, exactly as libprocess writes it.
 ///
@@ -77,10 +81,10 @@ pub fn encode_short(
 fn write_target(to: &Pid, name: &str, out: &mut Vec<u8>) {
     out.extend_from_slice(b"POST /");
     if !to.id.as_str().is_empty() {
-        encode_if(to.id.as_str(), breaks_path_segment, out);
+        write_escaped(to.id.as_str(), BREAKS_SEGMENT, out);
         out.push(b'/');
     }
-    encode_if(name, breaks_path, out);
+    write_escaped(name, BREAKS_PATH, out);
 }
 
 fn write_options(traceparent: Option<&str>, codec: Codec, out: &mut Vec<u8>) {
@@ -117,12 +121,8 @@ fn write_address(address: SocketAddr, out: &mut Vec<u8>) {
     out.extend_from_slice(digits.format(address.port()).as_bytes());
 }
 
-fn breaks_path_segment(byte: u8) -> bool {
-    breaks_path(byte) || byte == b'/' || byte == b'%'
-}
-
-fn breaks_path(byte: u8) -> bool {
-    !byte.is_ascii_graphic() || matches!(byte, b'?' | b'#')
+fn write_escaped(text: &str, escaped: &'static AsciiSet, out: &mut Vec<u8>) {
+    utf8_percent_encode(text, escaped).for_each(|part| out.extend_from_slice(part.as_bytes()));
 }
 
 #[cfg(test)]

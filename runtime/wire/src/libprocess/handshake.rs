@@ -59,7 +59,7 @@ impl Handshake {
             line += &format!(", key={key:x}");
         }
         if let Some(proof) = &self.proof {
-            let (public, signature) = (to_hex(&proof.public_key), to_hex(&proof.signature));
+            let (public, signature) = (hex::encode(proof.public_key), hex::encode(proof.signature));
             let dialled = proof.dialled;
             line += &format!(", dialled={dialled}, public={public}, signature={signature}");
         }
@@ -79,8 +79,8 @@ impl Handshake {
         let proof = || {
             Some(Proof {
                 dialled: text("dialled")?.parse().ok()?,
-                public_key: from_hex(text("public")?)?,
-                signature: from_hex(text("signature")?)?,
+                public_key: hex::FromHex::from_hex(text("public")?).ok()?,
+                signature: hex::FromHex::from_hex(text("signature")?).ok()?,
             })
         };
         Some(Self {
@@ -90,16 +90,6 @@ impl Handshake {
             proof: proof(),
         })
     }
-}
-
-fn to_hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-fn from_hex<const N: usize>(text: &str) -> Option<[u8; N]> {
-    let byte = |at: usize| u8::from_str_radix(text.get(at..at + 2)?, 16).ok();
-    let bytes: Option<Vec<_>> = (0..text.len()).step_by(2).map(byte).collect();
-    bytes?.try_into().ok()
 }
 
 /// The response to the first message of a connection.

@@ -3,9 +3,11 @@
 //! libprocess and earlier releases write a `%` as it is. So only the bytes that a header can't hold are escaped, and a `%`
 //! only if it would be taken for such an escape.
 
+use hex::FromHex as _;
+use percent_encoding::percent_encode_byte;
+
 use crate::ActorId;
 use crate::libprocess::{ParsePeerError, Peer};
-use crate::percent::{encode_byte, hex_digit};
 
 /// Parses a sender as [`encode`](super::encode) writes it.
 pub fn parse_sender(text: &str) -> Result<Peer, ParsePeerError> {
@@ -27,7 +29,7 @@ pub(super) fn write_id(id: &ActorId, out: &mut Vec<u8>) {
     let (mut rest, mut is_first) = (id.as_str().as_bytes(), true);
     while let [byte, after @ ..] = rest {
         if breaks_header(*byte, is_first) || escaped_byte(rest, is_first).is_some() {
-            encode_byte(*byte, out);
+            out.extend_from_slice(percent_encode_byte(*byte).as_bytes());
         } else {
             out.push(*byte);
         }
@@ -40,7 +42,7 @@ fn escaped_byte(text: &[u8], is_first: bool) -> Option<u8> {
     let [b'%', high, low, ..] = text else {
         return None;
     };
-    let byte = hex_digit(*high)? << 4 | hex_digit(*low)?;
+    let [byte] = <[u8; 1]>::from_hex([*high, *low]).ok()?;
     (byte == b'%' || breaks_header(byte, is_first)).then_some(byte)
 }
 

@@ -27,8 +27,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         ("GET", [group @ .., "*"]) => {
             let group = (!group.is_empty()).then(|| name(group)).transpose()?;
             let apps = list(call, group.as_ref())?;
-            // Marathon's key is `*`. Our earlier releases had only `apps`.
-            ok(&json!({"*": apps, "apps": apps}))
+            ok(&json!({"*": apps}))
         }
         ("GET", [id @ .., "versions"]) if !id.is_empty() => {
             let versions = find(id)?.revisions.keys().rev().map(ToString::to_string);

@@ -2,11 +2,11 @@
 
 use std::collections::{HashMap, HashSet};
 
+use extensions::task_names::shown_in;
 use model::usage::TaskUsage;
 use runtime_core::percent;
 use scheduler_core::state::{Goal, Instance};
 use scheduler_formats::status::{InstanceStatus, VolumeStatus};
-use task_names::shown_in;
 use webui::format::{bytes, cpus, megabytes};
 use webui::links::encode_path;
 use webui::{Button, Cell, Column, Key, Listing, Table, any_contains};
@@ -195,7 +195,7 @@ fn columns<'a>() -> Vec<Column<Row<'a>>> {
                     .instance
                     .agent
                     .attributes
-                    .get(task_names::machine::ATTRIBUTE);
+                    .get(extensions::machine_names::ATTRIBUTE);
                 let host = name.unwrap_or(host);
                 Cell::link(host, page).with_note(if addresses == *host { "" } else { &addresses })
             },

@@ -4,6 +4,7 @@ use std::iter::once;
 use std::slice::from_ref;
 
 use askama::Template;
+use extensions::task_names::{TaskName, shown_in};
 use model::TaskId;
 use runtime::http::Response;
 use runtime_core::percent;
@@ -12,7 +13,6 @@ use scheduler_core::state::{Goal, RunResult, Workload};
 use scheduler_formats::Shown;
 use scheduler_formats::status::{Status, VersionStatus};
 use serde_json::json;
-use task_names::{TaskName, shown_in};
 use webui::links::encode_path;
 use webui::{Button, Frame, SchedulerView, Table, render};
 

@@ -7,7 +7,7 @@ use model::task_state::TaskStateExt as _;
 use serde::{Deserialize, Serialize};
 
 use crate::batch_log::{LastRun, Record};
-use crate::ended::{Cause, Circumstances, Ended, exit_code};
+use crate::ended::{Cause, Circumstances, Ended, stored_exit_code};
 use crate::tasks::Task;
 
 /// Maximum number of times that a command runs again without using up an attempt.
@@ -52,12 +52,31 @@ pub(crate) struct Job {
 
 /// The result of a command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "StoredResult")]
 pub(crate) struct JobResult {
     pub(crate) finished: bool,
     pub(crate) message: String,
     /// See [`Self::exit_code`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) failure_code: Option<u8>,
+}
+
+/// A result as any release has stored it.
+#[derive(Deserialize)]
+pub(crate) struct StoredResult {
+    pub(crate) finished: bool,
+    pub(crate) message: String,
+    pub(crate) failure_code: Option<u8>,
+}
+
+impl From<StoredResult> for JobResult {
+    fn from(stored: StoredResult) -> Self {
+        Self {
+            finished: stored.finished,
+            failure_code: stored_exit_code(stored.failure_code, &stored.message),
+            message: stored.message,
+        }
+    }
 }
 
 impl JobResult {
@@ -75,7 +94,7 @@ impl JobResult {
         if self.finished {
             Some(0)
         } else {
-            exit_code(self.failure_code, &self.message)
+            self.failure_code
         }
     }
 }

@@ -15,7 +15,7 @@ use serde_json::json;
 use super::ImageLookup;
 use super::job::Job;
 use crate::definition::{Script, Settings};
-use crate::ended::{Cause, Circumstances, Ended, exit_code};
+use crate::ended::{Cause, Circumstances, Ended};
 use crate::shell;
 use crate::template::{DECIMAL_VARIABLE, INPUT_VARIABLE, PLACEHOLDER};
 
@@ -196,14 +196,10 @@ pub(super) fn interpret(
             failed(format!("Reached --timeout: {message}")),
             details.cause,
         ),
-        (Ended::Failed { message, .. }, Some(workdir))
-            if exit_code(details.exit_code, message) == Some(NO_WORKDIR) =>
-        {
-            (
-                failed(format!("Can't enter --workdir '{workdir}'")),
-                Cause::Launch,
-            )
-        }
+        (Ended::Failed { .. }, Some(workdir)) if details.exit_code == Some(NO_WORKDIR) => (
+            failed(format!("Can't enter --workdir '{workdir}'")),
+            Cause::Launch,
+        ),
         _ => (end.clone(), details.cause),
     }
 }

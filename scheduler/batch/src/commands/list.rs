@@ -85,12 +85,6 @@ impl Commands {
         self.jobs.first().map(|job| job.command.as_str())
     }
 
-    /// Returns whether a user has triggered the job of a detached batch of release 1.13 since it has last worked.
-    pub fn take_trigger(&mut self) -> bool {
-        let last_run = std::mem::replace(&mut self.job_run, self.terminal.job_run);
-        (last_run.zip(self.job_run)).is_some_and(|(last, this)| last != this)
-    }
-
     /// Sets the commands, and the name of their tasks. With `retries_failed`, the stored commands that have not finished
     /// may have been corrected, and the failed ones start anew. Returns the number of those that have finished with
     /// another template.

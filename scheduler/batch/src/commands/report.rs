@@ -79,10 +79,7 @@ impl Commands {
             let command = self.terminal.hints.command("logs", &self.name(index));
             lines.push(format!("`{command}` shows the output of a command."));
         }
-        if total > REMEMBERED_TASKS
-            && self.terminal.hints.log.is_none()
-            && self.terminal.job_run.is_none()
-        {
+        if total > REMEMBERED_TASKS && self.terminal.hints.log.is_none() {
             lines.push(format!(
                 "Without --log, that works only for the last {REMEMBERED_TASKS} commands. The output \
                  of the others is on their hosts: run `find WORK_DIR -name 'NAME.*'` there."

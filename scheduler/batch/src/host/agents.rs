@@ -8,7 +8,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use extensions::Extension;
 use extensions::exchange::{Exchange, Intervals};
 use extensions::results::{Holdings, Review};
 use messages::v1::Offer;
@@ -129,10 +128,10 @@ impl Agents {
         self.listed.as_ref().is_some_and(|it| !it.contains_key(id)) && !self.used.contains_key(id)
     }
 
-    /// Returns whether an agent is known to be older than an extension.
-    pub(super) fn lacks(&self, id: &str, extension: Extension) -> bool {
+    /// Returns whether an agent is known to lack our extensions.
+    pub(super) fn lacks_extensions(&self, id: &str) -> bool {
         let agent = self.listed.as_ref().and_then(|it| it.get(id));
-        agent.is_some_and(|it| it.address.is_some() && !extension.is_in(&it.release))
+        agent.is_some_and(|it| it.address.is_some() && !extensions::is_supported_by(&it.release))
     }
 
     /// Returns whether the master has listed its agents, and all of them have returned to it.
@@ -195,7 +194,7 @@ impl Agents {
         let mut former = std::mem::take(&mut self.holdings);
         for (id, agent) in listed
             .iter()
-            .filter(|it| Extension::KeptResults.is_in(&it.1.release))
+            .filter(|it| extensions::is_supported_by(&it.1.release))
         {
             let Some(address) = agent.address else {
                 continue;

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use actors::scheduler_driver::Room;
-use extensions::Extension;
 use messages::v1::{Offer, TaskInfo};
 use model::Quantities;
 use model::claims::Claims;
@@ -155,12 +154,8 @@ impl Round<'_> {
         let hold = self.hold.as_ref().filter(|it| it.binds(batch, now));
         let (offers, rooms, used) = (self.offers, &mut self.rooms, &self.used);
         let is_personal = batch.header.is_confined && batch.commands.settings().user.is_some();
-        let is_too_old = |offer: &Offer| {
-            is_personal
-                && self
-                    .agents
-                    .lacks(&offer.agent_id.value, Extension::PersonalUsers)
-        };
+        let is_too_old =
+            |offer: &Offer| is_personal && self.agents.lacks_extensions(&offer.agent_id.value);
         let is_open = |offer: &Offer| hold.is_none_or(|it| it.allows(offer, &needs, used));
         let take = |run: &Run, index: usize| {
             let room = rooms.get_mut(index).filter(|room| {

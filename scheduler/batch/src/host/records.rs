@@ -26,7 +26,7 @@ use super::batch::{Batch, Definition, Header};
 use crate::Task;
 use crate::api::BatchId;
 use crate::batch_log::LastRun;
-use crate::commands::{Job, JobResult};
+use crate::commands::{Job, StoredResult};
 
 /// Version of a batch's records.
 const FORMAT: u32 = 1;
@@ -338,11 +338,14 @@ impl Command {
             }));
         }
         if let Some((finished, message)) = self.result {
-            job.result = Some(JobResult {
-                finished,
-                message: text(message)?,
-                failure_code: self.failure_code,
-            });
+            job.result = Some(
+                StoredResult {
+                    finished,
+                    message: text(message)?,
+                    failure_code: self.failure_code,
+                }
+                .into(),
+            );
         }
         batch.tasks.skip_to(self.launch);
         if let Some((number, agent, host, launched)) = self.task {

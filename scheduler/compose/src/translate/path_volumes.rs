@@ -149,11 +149,7 @@ fn volume_name(path: &Path, start: Start) -> String {
         .flat_map(|it| it.chars().chain(['-']))
         .take(MAX_READABLE_CHARS)
         .collect();
-    let hash: String = Sha256::digest(path.as_bytes())
-        .iter()
-        .take(4)
-        .map(|it| format!("{it:02x}"))
-        .collect();
+    let hash = hex::encode(Sha256::digest(path.as_bytes()).split_at(4).0);
     let suffix = match start {
         Start::Empty => "",
         Start::Upload => "-upload",

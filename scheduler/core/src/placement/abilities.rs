@@ -1,10 +1,9 @@
 //! The abilities and extensions that a task needs of its agent, such as running images.
 
-use extensions::Extension;
 use extensions::task::EXECUTOR_IN_IMAGE;
 use model::abilities::{ATTRIBUTE, Ability};
 
-use crate::spec::{Command, Engine, Network, Task, VolumeSource};
+use crate::spec::{Command, Engine, Network, ResolvedImage, Task, VolumeSource};
 use crate::state::{Agent, NetworkSupport, Shortage};
 
 impl Agent {
@@ -14,25 +13,28 @@ impl Agent {
         if lacks_networks && task.private_network.is_some() {
             return Some(Shortage::Network);
         }
-        let extension = || self.missing_extension(task).map(Shortage::Extension);
+        let extension = || {
+            self.lacks_extensions_for(task)
+                .then_some(Shortage::Extensions)
+        };
         self.missing_ability(task)
             .map(Shortage::Ability)
             .or_else(extension)
     }
 
-    /// Returns whether it has an extension, if its release is known.
-    pub(crate) fn has(&self, extension: Extension) -> Option<bool> {
-        self.release.as_ref().map(|it| extension.is_in(it))
+    /// Returns whether it has our extensions, if its release is known.
+    pub(crate) fn has_extensions(&self) -> Option<bool> {
+        self.release.as_deref().map(extensions::is_supported_by)
     }
 
-    /// Returns an extension that a task needs, and that this agent is known to lack.
-    pub(crate) fn missing_extension(&self, task: &Task) -> Option<Extension> {
-        task.extension().filter(|it| self.has(*it) == Some(false))
+    /// Returns whether a task needs our extensions, and this agent is known to lack them.
+    pub(crate) fn lacks_extensions_for(&self, task: &Task) -> bool {
+        task.needs_extensions() && self.has_extensions() == Some(false)
     }
 
-    /// Returns the words for its lack of an extension, with the remedy.
-    pub(crate) fn too_old_for(&self, extension: Extension) -> String {
-        let (host, since) = (&self.host, extension.since());
+    /// Returns the words for its lack of the extensions, with the remedy.
+    pub(crate) fn too_old(&self) -> String {
+        let (host, since) = (&self.host, extensions::FIRST_RELEASE);
         let release = self.release.as_deref().unwrap_or("an unknown release");
         format!("the agent on {host} has {release}: upgrade it to Mesos {since} or later")
     }
@@ -67,24 +69,18 @@ impl Agent {
 }
 
 impl Task {
-    /// Returns the latest extension that it needs of its agent.
-    pub(crate) fn extension(&self) -> Option<Extension> {
-        let resolved = self.resolved_image();
-        if (self.private_network.as_ref()).is_some_and(|it| !it.further.is_empty()) {
-            Some(Extension::FurtherNetworks)
-        } else if resolved.is_some_and(|it| it.keeps_files || !it.image.has_manifest_digest()) {
-            Some(Extension::ResolvedImages)
-        } else if matches!(&self.command, Command::Program { program, .. } if program == EXECUTOR_IN_IMAGE)
-        {
-            Some(Extension::OneOffTasks)
-        } else if self.files.iter().any(|it| it.replaces) {
-            Some(Extension::ReplacedFiles)
-        } else {
-            let has_settings = !self.image_settings.is_empty()
-                || self.has_group_volumes()
-                || self.disks.values().any(|it| it.is_unsized);
-            has_settings.then_some(Extension::ImageSettings)
-        }
+    /// Returns whether it can't run on an agent of Apache Mesos.
+    pub(crate) fn needs_extensions(&self) -> bool {
+        let is_pinned = |resolved: &ResolvedImage| {
+            resolved.keeps_files || !resolved.image.has_manifest_digest()
+        };
+        (self.private_network.as_ref()).is_some_and(|network| !network.further.is_empty())
+            || self.resolved_image().is_some_and(is_pinned)
+            || matches!(&self.command, Command::Program { program, .. } if program == EXECUTOR_IN_IMAGE)
+            || self.files.iter().any(|file| file.replaces)
+            || !self.image_settings.is_empty()
+            || self.has_group_volumes()
+            || self.disks.values().any(|disk| disk.is_unsized)
     }
 }
 

@@ -95,7 +95,7 @@ pub(crate) fn task_info(parts: &TaskParts<'_>, resources: Vec<v1::Resource>) -> 
         model::own_exit::mark(&mut info.labels);
     }
     if spec.conceals_values() {
-        model::concealed::Setting::Command.mark(&mut info);
+        model::concealed::conceal_command(&mut info);
     }
     if spec.job().is_some_and(|it| it.is_one_off) {
         extensions::task::mark_one_off(&mut info.labels);

@@ -61,11 +61,6 @@ impl PublishedPort {
         self.is_loopback || self.is_direct
     }
 
-    /// Returns whether it is a TCP port on all agents. Proxies of release 1.12 know no others.
-    pub fn is_plain(self) -> bool {
-        self == Self::tcp(self.number)
-    }
-
     /// Returns the port with the same number and protocol on all agents. A proxy can't listen on both.
     pub(crate) const fn on_all_agents(mut self) -> Self {
         self.is_loopback = false;
@@ -146,13 +141,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_plain_port_has_the_text_of_release_1_12() {
+    fn ports_are_written_as_they_are_read() {
         let json = r#"{"53":0,"127.0.0.1:53":1,"53/udp":2,"127.0.0.1:53/udp":3}"#;
         let ports: std::collections::BTreeMap<PublishedPort, u8> =
             serde_json::from_str(json).unwrap();
         assert_eq!(serde_json::to_string(&ports).unwrap(), json);
-        let plain: Vec<_> = ports.keys().filter(|it| it.is_plain()).collect();
-        assert_eq!(plain, [&PublishedPort::tcp(53)]);
         "53/sctp".parse::<PublishedPort>().unwrap_err();
     }
 }

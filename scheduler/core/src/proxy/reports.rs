@@ -83,9 +83,6 @@ impl Machine {
             let reason = format!("on {}, {reason}", self.host);
             return Some(PortFault::Taken { port, reason });
         }
-        if self.answers().any(|it| it.unsupported.contains(&port)) {
-            return Some(PortFault::ProxyOutdated { port, host: host() });
-        }
         if self.proxies.values().any(|it| it.is_silent) {
             return Some(PortFault::ProxySilent(host()));
         }
@@ -161,8 +158,8 @@ impl Reports {
                 let it = report?;
                 // The list matters only beside failures.
                 let failing = it.failing.get(port).map(|all| (all, it.lists.get(port)));
-                let flags = [&it.full, &it.unsupported].map(|all| all.contains(port));
-                Some((it.ports.get(port), flags, failing))
+
+                Some((it.ports.get(port), it.full.contains(port), failing))
             });
             has_turned || old != new
         };

@@ -19,7 +19,7 @@
 //!
 //! All values but those of secrets are JSON.
 
-mod former_volumes;
+mod former;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -28,8 +28,8 @@ use std::sync::Arc;
 use extensions::images::FilesId;
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
+use model::FrameworkId;
 use model::release::{NewerFormat, check_format};
-use model::{FrameworkId, TaskId};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -55,12 +55,6 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// Format 11 has added the revision, the open takeover, the causes of runs, the doubt after a restore, the result `Unknown`, the details
 /// of failures, and checks at the proxy's address.
 const FORMAT: u32 = 11;
-
-/// The launches of earlier formats had no notes for agents to remember.
-const FIRST_FORMAT_WITH_REVISION: u32 = 11;
-
-/// Earlier formats stored the copies of volumes with instances.
-const FIRST_FORMAT_WITH_VOLUMES: u32 = 8;
 
 /// Earlier formats had another layout in ZooKeeper, which a scheduler replaces before it can read their records.
 const FIRST_FORMAT_IN_LOG: u32 = 3;
@@ -485,38 +479,8 @@ pub fn load(records: &Records) -> Result<State, RecordError> {
     }
     past.sort_by_key(|it| (it.end.as_ref().map(|(time, _)| *time), it.version));
     state.past_deployments = past.into_iter().collect();
-    if let Some(restored) = state
-        .restored
-        .as_mut()
-        .filter(|_| format < FIRST_FORMAT_WITH_REVISION)
-    {
-        Arc::make_mut(restored).lacks_revision = true;
-    }
-    if format < FIRST_FORMAT_WITH_VOLUMES {
-        let former = state.clone();
-        former_volumes::migrate(&mut state, records)?;
-        migrate_given_up(&mut state, records)?;
-        let all = former.workloads.keys().cloned().collect();
-        state.migration = Migration(changes(&former, &state, &all, false).into());
-    }
+    former::convert(&mut state, format, records)?;
     Ok(state)
-}
-
-/// Takes over the tasks that were given up during a restore. Earlier formats recorded no others.
-fn migrate_given_up(state: &mut State, records: &Records) -> Result<(), RecordError> {
-    #[derive(Deserialize)]
-    struct FormerRestored {
-        #[serde(default)]
-        given_up: Vec<TaskId>,
-    }
-    if let Some(value) = records.get(RESTORED_KEY) {
-        let former: FormerRestored = parse(RESTORED_KEY, value)?;
-        let time = state.launched;
-        state
-            .given_up
-            .extend(former.given_up.into_iter().map(|it| (it, time)));
-    }
-    Ok(())
 }
 
 fn load_workload(
@@ -589,37 +553,12 @@ fn load_workload(
         rebalance: None,
     };
     if record.stage.is_none() {
-        migrate_workload(&mut workload, records)?;
+        former::add_stage(&mut workload, records)?;
+    }
+    if let Some(failure) = &mut workload.last_failure {
+        former::add_details(failure, key, records)?;
     }
     Ok(workload)
-}
-
-/// Derives what a workload's record lacks before format 3. Steps were barriers then, and the oldest
-/// instances with volumes ran.
-fn migrate_workload(workload: &mut Workload, records: &Records) -> Result<(), RecordError> {
-    let stored = workload.deployment.as_ref();
-    let stored = stored.and_then(|id| records.get_key_value(&format!("deployment/{id}")));
-    if let Some((key, value)) = stored {
-        let deployment: Deployment = parse(key, value)?;
-        let mut steps = deployment.steps.iter().enumerate();
-        let own = steps.find_map(|(index, step)| {
-            let action = step.iter().find(|it| it.name == workload.name)?;
-            Some((index, action.before))
-        });
-        workload.stage = match own {
-            Some((index, before)) if index > deployment.step => Stage::Waiting {
-                before,
-                since: deployment.version,
-            },
-            Some((index, _)) if index == deployment.step => Stage::Started(deployment.step_started),
-            _ => Stage::Done,
-        };
-    }
-    let mut ranked = Vec::from_iter(workload.volume_holders());
-    ranked.sort_by_key(|instance| instance.created);
-    let surplus = ranked.iter().skip(workload.count() as usize);
-    workload.spares = surplus.rev().map(|it| it.id.clone()).collect();
-    Ok(())
 }
 
 fn parse<T: DeserializeOwned>(key: &str, value: &[u8]) -> Result<T, RecordError> {

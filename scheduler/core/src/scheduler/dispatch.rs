@@ -212,12 +212,11 @@ impl Scheduler {
         self.agents
             .record_list(list, self.settings.roles(), turn.now);
         self.memories.agents_listed(&self.agents, turn.env.now);
-        migrations::add_agent_ports(&mut self.store, &mut self.agents);
+        migrations::complete(&mut self.store, &mut self.agents);
         self.volume_handler().agents_listed(turn);
         self.volume_mover().agents_listed(turn.now);
         self.network_handler().agents_listed(turn.now);
         let (store, agents) = (&mut self.store, &self.agents);
-        migrations::add_disks(store, agents);
         restore::review_absent_agents(store, &mut self.session, agents, turn);
         restore::note_unknown_volumes(store, agents, &self.settings.config().name, turn.now);
         rebalancing::check(store, &self.settings, agents);

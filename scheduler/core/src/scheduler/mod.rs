@@ -8,7 +8,6 @@ mod admission;
 mod changes;
 mod clock;
 mod dispatch;
-mod external;
 mod handle;
 mod interface;
 mod needs;
@@ -79,8 +78,7 @@ impl Scheduler {
             handle::volume_moves::renew_lease(&mut timers, &moving.id, now);
         }
         let (mut store, mut ports) = (Store::new(state, now), Ports::new());
-        let agents = Agents::new(handle::migrations::lacks_agent_ports(&store));
-        handle::migrations::add_outcomes(&mut store);
+        let agents = Agents::new(handle::migrations::need_agents(&store));
         handle::restore::begin_if_marked(&mut store);
         handle::proxies::record_running(&store, &agents, &mut ports, now);
         let may_have_volumes = config.roles(&store).iter().any(|it| !it.is_any());

@@ -20,14 +20,13 @@ impl Needs<'_> {
     /// Returns whether to poll the master for its agents and quotas.
     pub(super) fn agent_list(&self, plans: &PlanQueue) -> bool {
         let is_useful = self.agents.has_drains()
-            || !self.store.volumes_without_disks().is_empty()
+            || self.agents.completes_records
             || self.store.awaits_destination();
         plans.watches_cluster()
             || self.store.restored.is_some()
             || self.store.open_takeover.is_some()
             || self.store.awaiting_images().next().is_some()
             || self.watches_agents()
-            || self.agents.are_ports_wanted()
             || (is_useful && self.agents.list_state() != ListState::Refused)
     }
 

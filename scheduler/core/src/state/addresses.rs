@@ -35,13 +35,6 @@ pub enum PortFault {
     ProxySilent(String),
     /// The proxy on this host has as many connections as it may have.
     ProxyFull(String),
-    /// A proxy of release 1.12 still runs, which has no UDP and no loopback ports.
-    ProxyOutdated {
-        /// The port.
-        port: PublishedPort,
-        /// The proxy's host.
-        host: String,
-    },
     /// The private network of its group has a fault.
     Network(NetworkFault),
     /// A proxy can't connect to instances behind it. That is no reason to stop them, since the fault may be the network's.

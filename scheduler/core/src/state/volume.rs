@@ -196,9 +196,10 @@ impl fmt::Display for VolumeName {
         match &self.owner {
             Owner::Group(group) => write!(f, "{group}/{}", self.name),
             Owner::Instance(workload, _) if self.is_placeholder() => workload.fmt(f),
-            Owner::Instance(workload, id) => {
-                f.write_str(&task_names::shown_in(workload.as_str(), id.as_str()))
-            }
+            Owner::Instance(workload, id) => f.write_str(&extensions::task_names::shown_in(
+                workload.as_str(),
+                id.as_str(),
+            )),
         }
     }
 }

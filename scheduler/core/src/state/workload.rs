@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use extensions::Extension;
 use extensions::ends::Details;
 use extensions::images::FilesId;
 use imbl::OrdMap;
@@ -231,7 +230,7 @@ pub struct Failure {
     pub agent_id: AgentId,
     /// Host name of its agent.
     pub host: String,
-    /// Its last state. The first state file of `mesos services` did not have it.
+    /// Its last state.
     #[serde(with = "state_name")]
     pub state: Option<TaskState>,
     /// The reason.
@@ -240,17 +239,9 @@ pub struct Failure {
     pub time: Timestamp,
     /// The version that it ran.
     pub version: Version,
-    /// See [`Self::details`]. `None` in the records of releases up to 1.14.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub details: Option<Details>,
-}
-
-impl Failure {
-    /// Returns the task's exit status, and the limit that it has run into.
-    pub fn details(&self) -> Details {
-        self.details
-            .unwrap_or_else(|| Details::from_words(&self.message))
-    }
+    /// Its exit status, and the limit that it has run into.
+    #[serde(default)]
+    pub details: Details,
 }
 
 /// Stores a state by its name, and an unknown one as an empty text.
@@ -308,8 +299,8 @@ pub enum Shortage {
     Constraint,
     /// The agent can't run such a container.
     Ability(Ability),
-    /// The agent's release is too old.
-    Extension(Extension),
+    /// The agent lacks our extensions, as those of Apache Mesos do.
+    Extensions,
     /// The agent can't have private networks, or has not said so yet.
     Network,
     /// The group is on other machines, and this one or one of those has no tunnel.

@@ -2,10 +2,9 @@
 
 use messages::v1::{ContainerStatus, NetworkInfo, TaskState, network_info};
 use scheduler_core::Input;
-use scheduler_core::proxy::{PublishedPort, Report};
+use scheduler_core::proxy::PublishedPort;
 use scheduler_core::request::Change;
 use scheduler_core::spec::{HostPort, Spec};
-use scheduler_core::state::PortFault;
 
 use crate::cluster::{Cluster, name, put};
 use crate::networks::{cluster, member};
@@ -106,32 +105,6 @@ fn a_loopback_port_leads_to_the_container_and_has_no_other_number() {
     ] {
         let text = refusal(cluster, vec![put("blog/web", spec)]);
         assert!(text.contains(words), "{text}");
-    }
-}
-
-#[test]
-fn an_outdated_proxy_shows_in_the_status_of_the_ports_that_need_it() {
-    let cluster = &mut with_local(15_432);
-    cluster.start(put("log", with_protocol("log", 514, "udp")));
-    cluster.start(put("web", with_protocol("web", 8000, "tcp")));
-    for (agent, has_instance) in [("a0", false), ("a1", true)] {
-        serve(cluster, 30, None);
-        let proxy = proxy_on(cluster, agent);
-        let mut report = Report {
-            ports: [(port("8000"), None)].into(),
-            lists: cluster.routing.lists.clone(),
-            ..Report::default()
-        };
-        report.add_unsupported(cluster.routing.proxies[&proxy].rsplit_once(':').unwrap().0);
-        cluster.feed(Input::ProxyReported(proxy, Some(report)));
-        cluster.step();
-        let outdated = |text| PortFault::ProxyOutdated {
-            port: port(text),
-            host: agent.to_owned(),
-        };
-        let faults = ["web", "log", "shop/db"].map(|it| cluster.workload(it).port_fault.clone());
-        let of_db = has_instance.then(|| outdated("127.0.0.1:15432"));
-        assert_eq!(faults, [None, Some(outdated("514/udp")), of_db]);
     }
 }
 

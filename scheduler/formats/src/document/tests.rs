@@ -53,15 +53,22 @@ fn a_bracket_may_close_below_its_key() {
     assert_eq!(document.value, expected);
 }
 
-/// Strict YAML forbids these, but our releases have deployed them.
 #[test]
-fn yaml_that_later_parsers_refuse_is_read() {
-    for (text, command) in [
-        ("command: [echo, >, file]", json!(["echo", ">", "file"])),
-        ("command:\n  - \"echo\n  a\"", json!(["echo a"])),
-        ("command: echo \x1b[1m", json!("echo \x1b[1m")),
+fn a_file_in_utf_16_reads_like_one_in_utf_8() {
+    let units = "\u{feff}command: echo é\r\nmem: 1\r\n".encode_utf16();
+    let bytes: Vec<u8> = units.flat_map(u16::to_le_bytes).collect();
+    let document = Document::parse(&bytes).unwrap();
+    assert_eq!(document.value, json!({"command": "echo é", "mem": "1"}));
+}
+
+#[test]
+fn yaml_that_the_standard_forbids_is_refused_with_its_line() {
+    for text in [
+        "command: [echo, >, file]",
+        "command: [\"echo\na\"]",
+        "command: echo \x1b[1m",
     ] {
-        let document = Document::parse(text.as_bytes()).unwrap();
-        assert_eq!(document.value, json!({"command": command}));
+        let error = Document::parse(format!("job: a\n{text}").as_bytes()).unwrap_err();
+        assert!(error.line >= 2, "{error:?}");
     }
 }

@@ -234,7 +234,7 @@ pub fn queue_item(workload: &Workload, now: Timestamp) -> Option<Value> {
         let reason = match shortage {
             Shortage::Constraint
             | Shortage::Ability(_)
-            | Shortage::Extension(_)
+            | Shortage::Extensions
             | Shortage::Proxy
             | Shortage::Network
             | Shortage::Tunnel

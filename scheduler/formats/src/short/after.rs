@@ -17,7 +17,7 @@ pub(super) fn read(field: &Field<'_>, own: Option<&Name>, scope: &Scope<'_>) -> 
     let (mut after, mut fully_awaited) = (After::default(), BTreeSet::new());
     for field in field.get("after").gives("dependencies").one_or_more() {
         let (name, until_started) = item(&field);
-        let Some(name) = Scope::after(own, &name, exists, has_services) else {
+        let Some(name) = Scope::nearest(own, &name, exists) else {
             continue;
         };
         if until_started {

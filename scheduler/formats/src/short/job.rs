@@ -37,7 +37,7 @@ pub(super) fn read(job: &Field<'_>, name: Option<&Name>, scope: &Scope<'_>) -> J
                         "needs `on_deploy: true`: other jobs only wait for the success of jobs",
                     );
                 }
-                Scope::after(name, &parent, is_job, is_job)
+                Scope::nearest(name, &parent, is_job)
             };
             Trigger::Parents(parents.iter().filter_map(find).collect())
         }

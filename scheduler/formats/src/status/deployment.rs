@@ -18,7 +18,7 @@ pub struct DeploymentStatus {
     pub names: Vec<String>,
     /// The state of those in its current step, and in the later ones.
     pub services: Vec<Status>,
-    /// The service or job whose failure has ended it. Earlier releases don't send it.
+    /// The service or job whose failure has ended it.
     #[serde(default)]
     pub failed: Option<String>,
     /// A task of its version that has failed.

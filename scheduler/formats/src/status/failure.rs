@@ -1,34 +1,31 @@
 //! The last failure of a service or job.
 
 use extensions::ends::{Exit, Limit};
+use extensions::task_names::shown_in;
 use model::{AgentId, TaskId};
 use scheduler_core::state::Workload;
 use serde::{Deserialize, Serialize};
-use task_names::shown_in;
 
 /// A task that has failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailureStatus {
     /// Its ID.
     pub task_id: TaskId,
-    /// Its name, such as `shop/web@1a2b3c4d`. Earlier releases don't send it.
-    #[serde(default)]
-    pub name: Option<String>,
-    /// Its service or job. Earlier releases don't send it.
-    pub workload: Option<String>,
-    /// Its agent. Earlier releases don't send it.
-    pub agent_id: Option<AgentId>,
+    /// Its name, such as `shop/web@1a2b3c4d`.
+    pub name: String,
+    /// Its service or job.
+    pub workload: String,
+    /// Its agent.
+    pub agent_id: AgentId,
     /// The version that it ran.
     pub version: String,
     /// Time of its end.
     pub time: String,
     /// Its host and the reason.
     pub message: String,
-    /// Whether its agent's disk was full. Earlier releases don't send it.
-    #[serde(default)]
+    /// Whether its agent's disk was full.
     pub is_disk_full: bool,
-    /// The end of its command, if that is known. Releases up to 1.14 don't send it.
-    #[serde(default)]
+    /// The end of its command, if that is known.
     pub exit: Option<Exit>,
 }
 
@@ -36,14 +33,14 @@ pub struct FailureStatus {
 pub(super) fn failure(workload: &Workload) -> Option<FailureStatus> {
     let failure = workload.last_failure.as_ref()?;
     Some(FailureStatus {
-        name: Some(shown_in(workload.name.as_str(), failure.task_id.as_str())),
-        workload: Some(workload.name.to_string()),
+        name: shown_in(workload.name.as_str(), failure.task_id.as_str()),
+        workload: workload.name.to_string(),
         task_id: failure.task_id.clone(),
-        agent_id: Some(failure.agent_id.clone()),
+        agent_id: failure.agent_id.clone(),
         version: failure.version.to_string(),
         time: failure.time.to_string(),
-        is_disk_full: failure.details().limit == Some(Limit::AgentDisk),
-        exit: failure.details().exit,
+        is_disk_full: failure.details.limit == Some(Limit::AgentDisk),
+        exit: failure.details.exit,
         message: format!(
             "on {}: {}",
             failure.host,

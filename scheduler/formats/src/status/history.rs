@@ -14,13 +14,13 @@ use crate::differences;
 pub struct VersionStatus {
     /// Time of the change that created it.
     pub version: String,
-    /// Its number, by which users can also name it. Earlier releases don't send it.
+    /// Its number, by which users can also name it.
     pub number: Option<u32>,
     /// The user who has asked for it, if that is known.
     pub author: Option<String>,
     /// The end of its rollout, such as `succeeded`. `None` for a job that no deployment has run, and if it is not known.
     pub outcome: Option<String>,
-    /// The same end as a fact. Earlier releases don't send it.
+    /// The same end as a fact.
     pub result: Option<VersionResult>,
     /// Its differences from the version before it.
     pub changes: Vec<String>,

@@ -15,8 +15,8 @@ pub struct InstanceStatus {
     pub task_id: TaskId,
     /// `host:port` for each port, or only the host.
     pub addresses: Vec<String>,
-    /// The name of its machine, or else its host. Earlier releases don't send it.
-    pub machine: Option<String>,
+    /// The name of its machine, or else its host.
+    pub machine: String,
     /// Its state.
     pub state: InstanceState,
     /// Why its latest health check has failed, unless it is healthy.
@@ -80,14 +80,12 @@ fn instance(instance: &Instance, answers: bool, now: Timestamp) -> InstanceStatu
     InstanceStatus {
         task_id: instance.task_id.clone(),
         addresses,
-        machine: Some(
-            (instance
-                .agent
-                .attributes
-                .get(task_names::machine::ATTRIBUTE))
-            .unwrap_or(host)
-            .clone(),
-        ),
+        machine: (instance
+            .agent
+            .attributes
+            .get(extensions::machine_names::ATTRIBUTE))
+        .unwrap_or(host)
+        .clone(),
         state,
         problem: failing.find_map(|it| it.last_failure_cause.clone()),
         version: instance.version.to_string(),
@@ -99,7 +97,7 @@ pub(super) fn finished_instance(instance: &FinishedInstance, now: Timestamp) -> 
     InstanceStatus {
         task_id: instance.task_id.clone(),
         addresses: vec![instance.host.clone()],
-        machine: Some(instance.host.clone()),
+        machine: instance.host.clone(),
         state: InstanceState::ended(instance.has_failed),
         problem: None,
         version: instance.version.to_string(),

@@ -25,11 +25,7 @@ pub(super) fn needs_attention(workload: &Workload, fault: &PortFault, now: Times
 pub(super) fn has_dead_port(workload: &Workload) -> bool {
     matches!(
         workload.port_fault,
-        Some(
-            PortFault::Taken { .. }
-                | PortFault::ProxyOutdated { .. }
-                | PortFault::Unanswered { .. }
-        )
+        Some(PortFault::Taken { .. } | PortFault::Unanswered { .. })
     )
 }
 
@@ -53,9 +49,6 @@ pub(super) fn summary(fault: &PortFault) -> String {
             format!("the proxy on {host} doesn't answer, and may be out of date")
         }
         PortFault::ProxyFull(host) => format!("the proxy on {host} is full"),
-        PortFault::ProxyOutdated { port, host } => {
-            format!("port {port} is not published: the proxy on {host} is of release 1.12")
-        }
         PortFault::Network(fault) => super::network_faults::summary(fault),
         PortFault::Unanswered {
             port,
@@ -91,9 +84,6 @@ pub(super) fn advice(fault: &PortFault) -> String {
         }
         PortFault::ProxySilent(host) => format!(
             "The scheduler must reach the proxy on {host}. `mesos addresses mesos-proxy --all` lists its port."
-        ),
-        PortFault::ProxyOutdated { host, .. } => format!(
-            "UDP and loopback ports need a newer proxy: upgrade {host}, and run `mesos restart mesos-proxy`."
         ),
         PortFault::Network(fault) => super::network_faults::advice(fault),
         PortFault::ProxyFull(host) => {

@@ -1,5 +1,6 @@
 //! The reasons for which a service or job waits. A summary has room for only one of them.
 
+use extensions::task_names::shown_in;
 use model::claims::ClaimState;
 use scheduler_core::spec::{Job, Service, Task, Trigger};
 use scheduler_core::state::{
@@ -7,7 +8,6 @@ use scheduler_core::state::{
 };
 use scheduler_core::{Name, Timestamp, proxy, teams};
 use serde::{Deserialize, Serialize};
-use task_names::shown_in;
 
 use super::rough;
 use super::summaries::{never_fits, obstacle_summary, wanted};

@@ -22,7 +22,7 @@ pub struct RunStatus {
     pub attempts: u32,
     /// The task of its last attempt.
     pub task_id: Option<TaskId>,
-    /// The agent that has that task's sandbox. Earlier releases send neither this nor the next three.
+    /// The agent that has that task's sandbox.
     pub agent_id: Option<AgentId>,
     /// The host name of that agent.
     pub host: Option<String>,
@@ -32,8 +32,8 @@ pub struct RunStatus {
     pub previous: Option<(TaskId, AgentId)>,
     /// Whether it has succeeded.
     pub has_succeeded: bool,
-    /// The outcome. Earlier releases don't send it.
-    pub outcome: Option<RunOutcome>,
+    /// The outcome.
+    pub outcome: RunOutcome,
     /// The outcome in words.
     pub result: String,
 }
@@ -72,7 +72,7 @@ pub(super) fn run(run: &FinishedRun) -> RunStatus {
         host: run.host.clone(),
         ended: Some(run.ended),
         previous: run.previous.clone(),
-        outcome: Some((&run.result).into()),
+        outcome: (&run.result).into(),
         has_succeeded: run.result == RunResult::Succeeded,
         result: match &run.result {
             RunResult::Failed(reason) => format!("failed: {reason}"),

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use extensions::task_names::shown_in;
 use model::TaskId;
 use model::claims::{ClaimState, ClaimStatus};
 use scheduler_core::spec::Job;
@@ -10,9 +11,8 @@ use scheduler_core::state::{
 };
 use scheduler_core::teams;
 use scheduler_core::{Timestamp, shell_word};
-use task_names::shown_in;
 
-use super::{BATCH_LABEL, Remedy, VolumeStatus, awaits_promotion, port_faults, result_word, rough};
+use super::{Remedy, VolumeStatus, awaits_promotion, port_faults, result_word, rough};
 
 /// Time for which a launch waits for room before its service or job needs attention.
 const STUCK_DELAY: Duration = Duration::from_secs(60);
@@ -409,10 +409,7 @@ fn word_advice(workload: &Workload, state: &State, obstacle: &Obstacle) -> Optio
         Obstacle::AgentAway(host) | Obstacle::VolumeMissing(host) => Some(host.as_str()),
         _ => None,
     };
-    let import = (has_volumes
-        && !workload.is_removed
-        && !spec.task.labels.contains_key(BATCH_LABEL))
-    .then(|| {
+    let import = (has_volumes && !workload.is_removed).then(|| {
         format!(
             " {} starts it on the data of an export instead.",
             import_command(workload, state, host)
@@ -475,8 +472,8 @@ pub(super) fn wanted(shortage: Shortage) -> String {
     let text = match shortage {
         Shortage::Constraint => "an agent that satisfies the constraints",
         Shortage::Ability(ability) => &format!("an agent with {}", ability.description()),
-        Shortage::Extension(extension) => {
-            &format!("an agent with Mesos {} or later", extension.since())
+        Shortage::Extensions => {
+            &format!("an agent with Mesos {} or later", extensions::FIRST_RELEASE)
         }
         Shortage::Network => "an agent that can have a private network",
         Shortage::Tunnel => {

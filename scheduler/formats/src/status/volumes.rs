@@ -79,7 +79,7 @@ impl VolumeStatus {
     pub fn instance_name(&self) -> String {
         match self.consumers {
             Some(_) => self.service.clone(),
-            None => task_names::shown_in(&self.service, self.owner().as_str()),
+            None => extensions::task_names::shown_in(&self.service, self.owner().as_str()),
         }
     }
 

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use daemon_log::LogError;
+use journal::LogError;
 
 /// The length that marks a deleted value.
 const DELETED: u32 = u32::MAX;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use aws_lc_rs::digest::{self, SHA256};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use daemon_log::{Contents, LogError, Stamp, Subject};
+use journal::{Contents, LogError, Stamp, Subject};
 use redb::{ReadTransaction, WriteTransaction};
 use scheduler_batch::host::unfinished_batches;
 use scheduler_core::proxy;

@@ -3,7 +3,7 @@
 //! Their writes were encoded as today's entries are. Both stores migrate in one step, after which
 //! those releases refuse them.
 
-use daemon_log::FormerHead;
+use journal::FormerHead;
 use redb::{ReadTransaction, ReadableTable as _, TableDefinition, TableError, WriteTransaction};
 use scheduler_core::records::HEADER_KEY;
 use serde::Deserialize;

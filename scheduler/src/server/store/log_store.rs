@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use daemon_log::{Compaction, Log, LogError, Position, RedbLog, ZooKeeperLog};
+use journal::{Compaction, Log, LogError, Position, RedbLog, ZooKeeperLog};
 use messages::v1::MasterInfo;
 use runtime::World;
 use scheduler_core::records::{self, HEADER_KEY, Records, Write};

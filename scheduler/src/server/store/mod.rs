@@ -11,7 +11,7 @@ mod shared;
 use std::pin::Pin;
 use std::time::Duration;
 
-use daemon_log::LogError;
+use journal::LogError;
 use messages::v1::MasterInfo;
 use scheduler_core::records::{RecordError, Records, Write};
 use thiserror::Error;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use daemon_log::LogError;
+use journal::LogError;
 use messages::v1::MasterInfo;
 use scheduler_core::records::{Records, Write};
 use tokio::sync::Mutex;

@@ -267,8 +267,9 @@ impl Scheduler for Tenant {
         if !std::mem::replace(&mut self.is_launched, true) {
             let needs: Needs = "cpus:0.1;mem:32".parse().unwrap();
             let mut room = Room::of(&offers[0], &Role::any());
-            let task = needs
-                .command_task("1", "exec sleep 1000", &mut room)
+            let task = actors::framework::TaskSpec::new(needs)
+                .command("exec sleep 1000")
+                .place("1", &mut room)
                 .unwrap();
             driver
                 .launch(vec![offers[0].id.clone()], vec![task], None)

@@ -1,4 +1,4 @@
-//! The work of a [kept cluster](super::kept_cluster) besides [`kept_work`], from release 1.14 on: a skipped run, an interrupted
+//! The work of a [kept cluster](super::kept_cluster) besides [`kept_work`], from release 1.14 on: a run that was due at a restore, an interrupted
 //! move, an image's own volume, a job without a digest, a further network, and the teams' limits.
 
 use serde_json::json;
@@ -63,10 +63,10 @@ pub(crate) fn provide_images(machines: &Machines) {
     }
 }
 
-/// Adds all of this and [`kept_work`] to a running cluster, and then makes a backup.
+/// Adds all of this and [`kept_work`] to a running cluster.
 pub(crate) fn create(machines: &Machines) {
     let laptop = &machines[LAPTOP];
-    skip_a_run(machines);
+    restore_with_due_run(machines);
     provide_images(machines);
     kept_work::create(machines);
     laptop.run(SET_LIMITS);
@@ -76,11 +76,10 @@ pub(crate) fn create(machines: &Machines) {
     laptop.wait_until("mesos status lab/notes | grep 'was interrupted'");
     laptop.wait_until("mesos exec lab/notes -- sh -c 'echo after >> data/notes'");
     check(machines);
-    machines[1].run("rm backup.tar.gz; mesos backup --output=backup.tar.gz");
 }
 
 /// Restores a backup in which a run is due, as in "Undo a mistake" of the manual.
-fn skip_a_run(machines: &Machines) {
+fn restore_with_due_run(machines: &Machines) {
     let laptop = &machines[LAPTOP];
     laptop.run(DEPLOY_DUE_JOB);
     laptop.wait_until("mesos status shop/nightly | grep 'waits since'");
@@ -95,8 +94,9 @@ fn skip_a_run(machines: &Machines) {
     for number in [2, 3] {
         machines[number].run(&format!("mesos join {token}"));
     }
-    laptop.wait_until("mesos status shop/nightly | grep 'was skipped'");
+    laptop.wait_until("mesos status shop/nightly | grep 'waits since'");
     laptop.run(r#"echo '{"job": "shop/nightly", "command": "date", "schedule": "R//P1D"}' | mesos deploy -"#);
+    check_nightly(laptop, "succeeded");
     kept_cluster::check(machines);
 }
 
@@ -119,10 +119,14 @@ pub(crate) fn check(machines: &Machines) {
     check_records(laptop);
 }
 
+/// Checks the result of the run that was due at the restore. Release 1.14 has skipped it.
+pub(crate) fn check_nightly(administrator: &Machine, result: &str) {
+    administrator.wait_until(&format!("mesos status shop/nightly | grep '{result}'"));
+}
+
 /// Checks what a backup has, too.
 pub(crate) fn check_records(administrator: &Machine) {
     for command in [
-        "mesos status shop/nightly | grep 'was skipped'",
         "mesos status lab/site/cache | grep -E '^tmp +lab/site/cache@'",
         "mesos status lab/site/cache | grep 'lab/ledger as site-cache'",
         "mesos status lab/site/cache | grep sha256:",

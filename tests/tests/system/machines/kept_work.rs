@@ -87,29 +87,38 @@ pub(crate) fn create(machines: &Machines) {
     machines[1].run("mesos backup --output=backup.tar.gz");
 }
 
-/// Waits until the project serves the moved volume's data, and checks that both batches are as [`create`] left them.
+/// Checks that all is as [`create`] left it.
 pub(crate) fn check(machines: &Machines) {
+    check_data(machines);
+    // A reboot puts the second command behind the third.
+    machines[LAPTOP].wait_until(&as_member(
+        "mesos status waiting | tee /dev/stderr | grep -E '(1 done, 1 running, 1|2 done, 1 running, 0) waiting, 0 failed'",
+    ));
+}
+
+/// Waits until the project serves the moved volume's data, and collects the results of the finished batch.
+pub(crate) fn check_data(machines: &Machines) {
     let member = |script| machines[LAPTOP].wait_until(&as_member(script));
     let orders = member("mesos exec lab/ledger/web -- wget -qO- db:8080/orders 2> /dev/null");
     assert_eq!(orders, "before\nafter");
     let page = member("mesos exec lab/ledger/db -- wget -qO- web:8080 2> /dev/null");
     assert_eq!(page, "welcome");
 
-    // A reboot puts the second command behind the third.
-    member(
-        "mesos status waiting | tee /dev/stderr | grep -E '(1 done, 1 running, 1|2 done, 1 running, 0) waiting, 0 failed'",
-    );
     member("rm -rf out; mesos logs finished --output=out");
     assert_eq!(member("cat out/*.files/result"), "1\n4\n9");
 }
 
-/// Lets the waiting batch end, imports the archive, and restores the backup on a new machine. That ends the cluster.
-pub(crate) fn use_up(machines: &mut Machines) {
+/// Lets the waiting batch end.
+pub(crate) fn finish_batch(machines: &Machines) {
     let laptop = &machines[LAPTOP];
     (1..=AGENT).for_each(|number| _ = machines[number].run("touch /srv/go"));
     laptop.run(&as_member("mesos logs waiting --follow --output=rest"));
     assert_eq!(laptop.run(&as_member("cat rest/*.stdout")), "1\n2\n3");
+}
 
+/// Imports the archive, and restores the backup on a new machine. That ends the cluster.
+pub(crate) fn use_up(machines: &mut Machines) {
+    let laptop = &machines[LAPTOP];
     // `wireguard-go` ignores a machine's false clock, so its handshakes look expired, and a deployment would wait for them.
     laptop.run(&as_member(
         "mesos scale lab/ledger/db 0

@@ -6,6 +6,8 @@ mod example;
 mod guards;
 pub(crate) mod kept_cluster;
 pub(crate) mod kept_extras;
+pub(crate) mod kept_files;
+pub(crate) mod kept_local;
 pub(crate) mod kept_work;
 mod teams;
 pub(crate) mod three_servers;

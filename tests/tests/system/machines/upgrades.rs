@@ -6,7 +6,7 @@ use actors::model::release::RELEASE;
 use tests::machines::{Machine, Machines};
 
 use super::kept_cluster::{self, AGENT, LAPTOP};
-use super::{kept_extras, kept_work, machines};
+use super::{kept_extras, kept_files, kept_local, kept_work, machines};
 use crate::loopback::packages::repository;
 
 /// Lists the processes of all tasks on a machine, including its proxy.
@@ -46,20 +46,37 @@ pub(crate) fn under_load(machines: &Machines, work: impl FnOnce()) {
 }
 
 #[test]
-fn a_cluster_of_06381fb8_opens_with_all_its_work() {
-    open_with_extras(&repository().join("tests/releases/06381fb8/cluster"));
+fn a_cluster_of_3eb35a79_opens_with_all_its_work() {
+    open_with_extras(
+        &repository().join("tests/releases/3eb35a79/cluster"),
+        "succeeded",
+        kept_files::check,
+    );
+}
+
+#[test]
+fn a_local_cluster_of_3eb35a79_opens() {
+    kept_local::open(
+        &mut machines(1)[1],
+        &repository().join("tests/releases/3eb35a79/cluster"),
+    );
 }
 
 /// Boots a saved cluster that has [`kept_work`] and [`kept_extras`], uses all of that, and restores its backup.
-pub(crate) fn open_with_extras(fixture: &Path) {
+/// `nightly` is the result of its daily job, and `check_more` checks what only later releases have saved.
+pub(crate) fn open_with_extras(fixture: &Path, nightly: &str, check_more: fn(&Machines)) {
     let mut machines = machines(LAPTOP);
     kept_extras::provide_images(&machines);
     kept_cluster::restore(&mut machines, fixture);
     kept_cluster::check(&machines);
     kept_work::check(&machines);
     kept_extras::check(&machines);
+    kept_extras::check_nightly(&machines[LAPTOP], nightly);
+    check_more(&machines);
+    kept_work::finish_batch(&machines);
     kept_work::use_up(&mut machines);
     kept_extras::check_records(&machines[1]);
+    kept_extras::check_nightly(&machines[1], nightly);
 }
 
 pub(crate) fn assert_is_upgraded(laptop: &Machine) {

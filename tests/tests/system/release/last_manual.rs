@@ -5,7 +5,7 @@ use tests::Part;
 use crate::loopback::docs::{check_pages, pages_in};
 use crate::loopback::packages::run;
 
-const RELEASE: &str = "06381fb8";
+const RELEASE: &str = "3eb35a79";
 
 #[test]
 fn its_commands_still_print_the_same() {
@@ -13,6 +13,11 @@ fn its_commands_still_print_the_same() {
     let copy = tempfile::tempdir().unwrap();
     run(
         &format!("git archive {RELEASE} README.md docs | tar --extract --directory $folder"),
+        copy.path(),
+    );
+    // The changelog has the upgrade step for this section.
+    run(
+        "sed -i '/^## `mesos services` and `mesos jobs`/,$d' $folder/docs/apache/marathon-and-chronos.md",
         copy.path(),
     );
     check_pages(pages_in(copy.path()));

@@ -9,8 +9,8 @@ use super::package_in;
 use crate::loopback::packages::repository;
 use crate::machines::kept_cluster::{AGENT, LAPTOP};
 use crate::machines::upgrades::{assert_is_upgraded, open_with_extras, under_load};
-use crate::machines::{assert_refused, await_agent, await_service, deb};
-use crate::machines::{kept_cluster, kept_extras, kept_work};
+use crate::machines::{assert_refused, await_agent, await_service, deb, machines};
+use crate::machines::{kept_cluster, kept_extras, kept_files, kept_local, kept_work};
 
 /// Creates a cluster with the last release. Each machine has this release's package as `new.deb`.
 fn last_release() -> Machines {
@@ -99,9 +99,21 @@ fn a_saved_cluster_of_the_last_release_opens() {
     let folder = repository().join("target/last-release/cluster");
     let saved = last_release();
     kept_extras::create(&saved);
+    kept_files::create(&saved);
+    saved[1].run("rm backup.tar.gz; mesos backup --output=backup.tar.gz");
     kept_cluster::save(&saved, &folder);
     drop(saved);
-    open_with_extras(&folder);
+    open_with_extras(&folder, "succeeded", kept_files::check);
+}
+
+/// Leaves the files that a fixture of that release needs.
+#[test]
+fn a_saved_local_cluster_of_the_last_release_opens() {
+    let folder = repository().join("target/last-release/cluster");
+    let saved = Machines::start(1, &package_in("target/last-release/packages"));
+    kept_local::save(&saved[1], &folder);
+    drop(saved);
+    kept_local::open(&mut machines(1)[1], &folder);
 }
 
 #[test]
@@ -110,5 +122,6 @@ fn a_compose_project_and_batches_go_on_through_an_upgrade() {
     kept_work::create(&machines);
     (1..=LAPTOP).for_each(|number| upgrade(&machines[number]));
     kept_work::check(&machines);
+    kept_work::finish_batch(&machines);
     kept_work::use_up(&mut machines);
 }

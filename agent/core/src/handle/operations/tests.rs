@@ -6,7 +6,6 @@ use model::resources::Resources;
 use v1::OperationState::*;
 
 use super::*;
-use crate::checkpoint::{Key, Record};
 use crate::testing::operations::*;
 use crate::testing::{World, config, framework_id, resources, uuid};
 use crate::{Effect, Input};
@@ -427,20 +426,6 @@ fn volumes_outlive_the_agents_id_and_limit_its_resources() {
     assert!(world.agent.state.operations.is_empty());
     world.restart(&BTreeSet::new());
     assert!(has(&world, volume("v", 10)) && has(&world, volume("pending", 10)));
-}
-
-#[test]
-fn reservations_in_the_record_of_an_older_version_are_kept() {
-    let mut world = World::registered();
-    world.checkpoint();
-    let Some(Record::Agent(record)) = world.records.get_mut(&Key::Agent) else {
-        panic!("the agent is registered")
-    };
-    record.reservations = vec![reserved("cpus:1", &["web"])];
-    for _ in 0..2 {
-        world.restart(&BTreeSet::new());
-        assert!(has(&world, reserved("cpus:1", &["web"])));
-    }
 }
 
 #[test]

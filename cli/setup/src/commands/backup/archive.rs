@@ -16,10 +16,10 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Component, Path, PathBuf};
 
 use daemon::host_secret::hash;
-use daemon_log::export;
 use flate2::Compression;
 use flate2::bufread::GzDecoder;
 use flate2::write::GzEncoder;
+use journal::export;
 use master::registrar::Export as RegistryExport;
 use model::release::RELEASE;
 use scheduler::server::store::{Export as StateExport, Keys};
@@ -215,7 +215,7 @@ impl Contents {
         );
         if let Some(state) = &self.state {
             let ([services, jobs, secrets], uploads) = (self.counts, self.uploads.len());
-            let time = date(daemon_log::Contents::stamp(state).saved);
+            let time = date(journal::Contents::stamp(state).saved);
             parts.push(format!(
                 "{services} service(s), {jobs} job(s), {secrets} secret(s) and {uploads} upload(s), as of {time}"
             ));

@@ -14,8 +14,8 @@ use std::time::{Duration, SystemTime};
 
 use client::http_client::{Authorization, Client, Endpoint};
 use client::settings::MASTER_PORT;
-use daemon_log::{Stamp, export};
 use http::Method;
+use journal::{Stamp, export};
 use master::registrar::Export as RegistryExport;
 use scheduler::server::store::Export as StateExport;
 
@@ -71,9 +71,9 @@ async fn read_single(server: &Machine, cluster: &Cluster) -> Result<(RegistryExp
 }
 
 /// Reads the one of a daemon's files that `name` selects.
-fn read_file<C: daemon_log::Contents>(
+fn read_file<C: journal::Contents>(
     work_dir: &str,
-    name: fn(&daemon_log::Subject) -> &str,
+    name: fn(&journal::Subject) -> &str,
 ) -> Result<C> {
     let path = Path::new(work_dir).join(name(C::SUBJECT));
     Ok(export::from_path(&path, now().as_secs())?)
@@ -133,7 +133,7 @@ async fn read_survivor(server: &Machine) -> Result<(RegistryExport, StateExport)
 
 /// Chooses between the contents of a ZooKeeper that last wrote at `written`, and a daemon's copy. The daemon may have
 /// followed the other servers while this server's ZooKeeper was down.
-fn newer<C: daemon_log::Contents>(stored: Option<C>, written: u64, copy: Result<C>) -> Result<C> {
+fn newer<C: journal::Contents>(stored: Option<C>, written: u64, copy: Result<C>) -> Result<C> {
     match (stored, copy) {
         (Some(_), Ok(copy)) if copy.stamp().saved > written => Ok(copy),
         (Some(stored), _) => Ok(stored),

@@ -42,7 +42,7 @@ pub(super) fn services(facts: &Facts) -> Vec<Finding> {
     for status in &facts.survey.workloads {
         starved.extend(status.is_starved.then(|| (status, status.summary.clone())));
         cut_off.extend(status.network_fault.clone().map(|fault| (status, fault)));
-        if status.is_job && status.batch.is_none() && status.is_troubled && !status.is_starved {
+        if status.is_job && status.is_troubled && !status.is_starved {
             failed_jobs.push((status, status.summary.clone()));
         }
         let Some(it) = status.availability else {

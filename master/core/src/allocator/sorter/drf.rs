@@ -57,7 +57,7 @@ impl Tree {
     }
 
     /// Returns a node and its ancestors, up to the root.
-    fn path(&self, node: NodeId) -> SmallVec<[NodeId; TYPICAL_DEPTH]> {
+    fn path(&self, node: NodeId) -> SmallVec<NodeId, TYPICAL_DEPTH> {
         std::iter::successors(Some(node), |&node| self.nodes.get(node)?.parent).collect()
     }
 
@@ -171,7 +171,7 @@ impl Tree {
 #[derive(Debug)]
 pub(in super::super) struct Cursor {
     /// The current path from the root, with the number of visited children for each node.
-    path: SmallVec<[(NodeId, usize); TYPICAL_DEPTH]>,
+    path: SmallVec<(NodeId, usize), TYPICAL_DEPTH>,
 }
 
 impl Cursor {

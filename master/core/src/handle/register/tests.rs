@@ -77,7 +77,6 @@ fn an_agent_that_lost_its_id_replaces_its_old_record() {
     );
     let snapshot = world.master.snapshot();
     assert_eq!(snapshot.agents.registered().len(), 1);
-    assert!(snapshot.agents.was_removed(&old));
     assert_eq!(snapshot.metrics.slave_removals_reason_registered, 1);
     assert_eq!(snapshot.agents.connected(), 1);
     world.check_books();

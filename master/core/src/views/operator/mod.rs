@@ -1,6 +1,5 @@
 //! Responses of the v1 operator API.
 
-mod former_paths;
 mod items;
 mod json;
 mod protobuf;
@@ -16,9 +15,6 @@ use super::output::Output;
 use super::{maintenance_schedule, maintenance_status, roles};
 use crate::limits::HEARTBEAT_INTERVAL;
 use crate::snapshot::Snapshot;
-
-#[doc(hidden)]
-pub use former_paths::*;
 
 /// The encoding of a v1 message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

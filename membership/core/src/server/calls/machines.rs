@@ -222,8 +222,7 @@ impl Handler<'_> {
                 format!("No machine has joined as {address}. `mesos machines` lists them."),
             );
         }
-        self.commit(self.roster().with_machine(address, None, now))
-            .map(json)
+        Ok(self.commit(self.roster().with_machine(address, None, now)))
     }
 
     /// Returns the machine that makes a call.

@@ -97,7 +97,7 @@ impl Handler<'_> {
                         ),
                     );
                 }
-                self.commit(self.with_login(&principal, secret, None, now)?)?;
+                self.commit(self.with_login(&principal, secret, None, now)?);
                 Ok(json(self.password(&principal)?))
             }
             Request::AddFramework {
@@ -117,7 +117,7 @@ impl Handler<'_> {
                     );
                 }
                 let change = self.roster().with_login(&name, None, now);
-                self.commit(change).map(json)
+                Ok(self.commit(change))
             }
             Request::AddMember {
                 team,
@@ -237,7 +237,7 @@ impl Handler<'_> {
             member,
             now,
         )?;
-        self.commit(change)?;
+        self.commit(change);
         let password = Password {
             certificate,
             ..self.password(&principal)?

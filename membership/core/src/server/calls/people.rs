@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::operate::check_secret;
 use super::teams::check_member_name;
-use super::{Handler, Refusal, json, refuse};
+use super::{Handler, Refusal, refuse};
 use crate::people::{Person, Rank, TeamAccess};
 use crate::protocol::FRAMEWORK_PREFIX;
 use crate::roster::LOCAL_LOGIN;
@@ -63,7 +63,7 @@ impl Handler<'_> {
         if names_rank || person != former {
             change.people = change_of(&roster.people, name, person, now);
         }
-        self.commit(change)?;
+        self.commit(change);
         self.issue_member_token(name, now)
     }
 
@@ -75,7 +75,7 @@ impl Handler<'_> {
         for team in roster.teams_of(name).keys() {
             change.merge(roster.with_membership(name, team, None, now));
         }
-        self.commit(change).map(json)
+        Ok(self.commit(change))
     }
 
     pub(super) fn set_membership(
@@ -95,7 +95,7 @@ impl Handler<'_> {
         if access.is_some() {
             change.merge(self.with_new_team(team, now)?);
         }
-        self.commit(change).map(json)
+        Ok(self.commit(change))
     }
 
     pub(super) fn set_unix_user(
@@ -118,11 +118,10 @@ impl Handler<'_> {
             None => return refuse(404, format!("'{principal}' has no Unix user.")),
         }
         let unix_users = change_of(all, principal, user, now);
-        self.commit(Roster {
+        Ok(self.commit(Roster {
             unix_users,
             ..Roster::default()
-        })
-        .map(json)
+        }))
     }
 
     pub(super) fn set_password(
@@ -133,10 +132,9 @@ impl Handler<'_> {
     ) -> Result<Value, Refusal> {
         check_secret(&hash)?;
         let passwords = change_of(&self.roster().passwords, principal, Some(hash), now);
-        self.commit(Roster {
+        Ok(self.commit(Roster {
             passwords,
             ..Roster::default()
-        })
-        .map(json)
+        }))
     }
 }

@@ -41,7 +41,7 @@ impl Handler<'_> {
         self.commit(Roster {
             names,
             ..Roster::default()
-        })?;
+        });
         Ok(json(all))
     }
 
@@ -52,10 +52,9 @@ impl Handler<'_> {
                 format!("There is no default '{name}'. `mesos defaults` lists them."),
             );
         }
-        self.commit(Roster {
+        Ok(self.commit(Roster {
             defaults: [name].into(),
             ..Roster::default()
-        })
-        .map(json)
+        }))
     }
 }

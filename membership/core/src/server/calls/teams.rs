@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::{Handler, Refusal, json, refuse};
+use super::{Handler, Refusal, refuse};
 use crate::roster::{Roster, change_of, find};
 use crate::secret::Secret;
 use crate::teams::PROXY_USER;
@@ -104,7 +104,7 @@ impl Handler<'_> {
                 change.merge(roster.with_team(&other, rights, now));
             }
         }
-        self.commit(change).map(json)
+        Ok(self.commit(change))
     }
 
     pub(super) fn add_member(
@@ -120,7 +120,7 @@ impl Handler<'_> {
         if self.roster().login(&principal).is_none() {
             change.merge(self.with_login(&principal, secret, None, now)?);
         }
-        self.commit(change)?;
+        self.commit(change);
         self.issue_member_token(&principal, now)
     }
 
@@ -152,6 +152,6 @@ impl Handler<'_> {
             );
         }
         let change = self.roster().with_team(team, rights, now);
-        self.commit(change).map(json)
+        Ok(self.commit(change))
     }
 }

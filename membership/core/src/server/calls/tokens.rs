@@ -15,7 +15,7 @@ use super::{Handler, Refusal, json, refuse};
 use crate::authority::DAY;
 use crate::date;
 use crate::protocol::IssuedToken;
-use crate::roster::{Entry, FORMAT_WITH_REVISIONS, Roster, change_of, find};
+use crate::roster::{Entry, Roster, change_of, find};
 use crate::token::{Ticket, TokenKind};
 
 /// Maximum validity of a token in days, unless it is for a scaling group.
@@ -62,8 +62,6 @@ impl Handler<'_> {
         now: Duration,
     ) -> Result<Value, Refusal> {
         check_name("scaling group", group)?;
-        // A token that lasts must be listed, so that it can be revoked.
-        self.check_format(FORMAT_WITH_REVISIONS)?;
         match seconds.unwrap_or(UNLIMITED_SECONDS) {
             0 => refuse(400, "A token is valid for at least 1 second."),
             seconds => self.issue(
@@ -107,27 +105,24 @@ impl Handler<'_> {
             }
             issued = issued.saturating_add(1);
         };
-        // Until all servers are upgraded, tokens work without being listed.
-        if self.check_format(FORMAT_WITH_REVISIONS).is_ok() {
-            if kind != TokenKind::Server {
-                self.check_room()?;
-            }
-            let listed = IssuedToken {
-                kind,
-                subject: subject.map(str::to_owned),
-                made_by: self.principal.clone(),
-                issued,
-                expires: (seconds < UNLIMITED_SECONDS).then(|| issued.saturating_add(seconds)),
-            };
-            let mut tokens = change_of(&roster.tokens, &token.ticket.id(), Some(listed), now);
-            tokens
-                .values_mut()
-                .for_each(|it| it.revision = roster.revision);
-            self.commit(Roster {
-                tokens,
-                ..Roster::default()
-            })?;
+        if kind != TokenKind::Server {
+            self.check_room()?;
         }
+        let listed = IssuedToken {
+            kind,
+            subject: subject.map(str::to_owned),
+            made_by: self.principal.clone(),
+            issued,
+            expires: (seconds < UNLIMITED_SECONDS).then(|| issued.saturating_add(seconds)),
+        };
+        let mut tokens = change_of(&roster.tokens, &token.ticket.id(), Some(listed), now);
+        tokens
+            .values_mut()
+            .for_each(|it| it.revision = roster.revision);
+        self.commit(Roster {
+            tokens,
+            ..Roster::default()
+        });
         Ok(token.to_string().into())
     }
 
@@ -173,11 +168,10 @@ impl Handler<'_> {
 
     fn revoke(&mut self, id: &str, now: Duration) -> Result<Value, Refusal> {
         let tokens = change_of(&self.roster().tokens, id, None, now);
-        self.commit(Roster {
+        Ok(self.commit(Roster {
             tokens,
             ..Roster::default()
-        })
-        .map(json)
+        }))
     }
 
     pub(super) fn check_signature(&self, ticket: &Ticket) -> Result<(), Refusal> {

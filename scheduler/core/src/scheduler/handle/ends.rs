@@ -150,7 +150,7 @@ impl<'a> TaskEnd<'a> {
                 host: instance.agent.host.clone(),
                 state: Some(self.update.state),
                 message: self.update.message.clone(),
-                details: Some(self.update.details),
+                details: self.update.details,
                 time: turn.now,
                 version: instance.version,
             });

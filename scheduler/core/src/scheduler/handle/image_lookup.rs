@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use extensions::Extension;
 use extensions::images::{Login, Mode, Outcome};
 
 use crate::Timestamp;
@@ -88,8 +87,8 @@ impl<'a> Lookup<'a> {
 
     fn find(&mut self, gate: ImageGate, turn: &mut Turn<'_, '_>) -> Finding {
         let unresolved = |reason: String| Finding::Unresolved(Some(reason));
-        let (capable, old): (Vec<_>, Vec<_>) = (self.candidates().into_iter())
-            .partition(|it| it.has(Extension::ResolvedImages) == Some(true));
+        let (capable, old): (Vec<_>, Vec<_>) =
+            (self.candidates().into_iter()).partition(|it| it.has_extensions() == Some(true));
         // An agent that has just joined has no known release.
         let old = (old.iter()).find(|it| it.release.is_some() || capable.is_empty());
         match (self.agents.list_state(), old) {
@@ -104,7 +103,7 @@ impl<'a> Lookup<'a> {
             }
             // During an upgrade, it must still be able to run on all its agents.
             (_, Some(old)) if capable.is_empty() || !self.serves_resolved_image() => {
-                return unresolved(old.too_old_for(Extension::ResolvedImages));
+                return unresolved(old.too_old());
             }
             _ if !capable.is_empty() => {}
             (ListState::Available, _)

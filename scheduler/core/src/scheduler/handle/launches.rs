@@ -276,8 +276,8 @@ impl<'a> Launcher<'a> {
     fn check_reach(&self, name: &Name, spec: &Spec, agent: &Agent) -> Result<(), Shortage> {
         // An offer doesn't tell the release.
         let known = self.agents.get(&agent.id);
-        if let Some(extension) = known.and_then(|it| it.agent.missing_extension(&spec.task)) {
-            return Err(Shortage::Extension(extension));
+        if known.is_some_and(|known| known.agent.lacks_extensions_for(&spec.task)) {
+            return Err(Shortage::Extensions);
         }
         check_reach(self.store, (self.proxies, self.routers), name, spec, agent)
     }

@@ -1,77 +1,49 @@
-//! Adds to the records of earlier releases what those did not store.
+//! Adds what the records of earlier releases lack, and only the master's list of agents has: the ports of the
+//! instances' agents, and the disks of volumes.
 
 use std::sync::Arc;
 
 use crate::placement::disk_of;
 use crate::scheduler::parts::{Agents, Store};
-use crate::state::{Deployment, Instance, Outcome, Phase, Stage, State, Workload};
+use crate::state::{Instance, Phase, Volume};
 
-/// Gives versions the outcomes that only their deployments had before format 5.
-pub(crate) fn add_outcomes(store: &mut Store) {
-    let state = State::clone(store);
-    let past = state.past_deployments.iter().rev();
-    let all = state.deployments.values().chain(past);
-    for (deployment, action) in all.flat_map(|it| it.actions().map(move |action| (it, action))) {
-        let workload = store.workloads.get(&action.name);
-        if let Some(outcome) = workload.and_then(|it| former_outcome(it, deployment))
-            && let Some(workload) = store.edit(&action.name)
-        {
-            if outcome == Outcome::Succeeded && !workload.is_removed {
-                workload.stable = workload.stable.max(Some(deployment.version));
-            }
-            workload.outcomes.insert(deployment.version, outcome);
-        }
-    }
+/// Returns whether a new leader must ask for the list.
+pub(crate) fn need_agents(store: &Store) -> bool {
+    let mut tasks = store
+        .workloads
+        .values()
+        .flat_map(|workload| workload.tasks());
+    tasks.any(|task| task.agent.port.is_none())
+        || store.volumes.values().any(|volume| lacks_disk(volume))
 }
 
-/// Returns the outcome of the version that a deployment has brought, unless it is stored already or still open.
-fn former_outcome(workload: &Workload, deployment: &Deployment) -> Option<Outcome> {
-    let version = deployment.version;
-    if !workload.revisions.contains_key(&version) || workload.outcomes.contains_key(&version) {
-        return None;
-    }
-    let outcome = deployment.end.as_ref().map(|(_, outcome)| outcome);
-    if version != workload.current.version || workload.is_removed {
-        return outcome.cloned();
-    }
-    let is_done = workload.stage == Stage::Done;
-    match outcome {
-        Some(it) if it.failed_service().as_ref() == Some(&workload.name) => outcome.cloned(),
-        Some(Outcome::Cancelled) => None,
-        _ => is_done.then_some(Outcome::Succeeded),
-    }
+fn lacks_disk(volume: &Volume) -> bool {
+    volume.current().is_some_and(|copy| copy.disk.is_none())
 }
 
-pub(crate) fn lacks_agent_ports(store: &Store) -> bool {
-    let mut tasks = store.workloads.values().flat_map(|it| it.tasks());
-    tasks.any(|it| it.agent.port.is_none())
-}
-
-/// Takes the ports of the instances' agents from this leader's first list of agents.
-pub(crate) fn add_agent_ports(store: &mut Store, agents: &mut Agents) {
-    if !agents.take_ports_wanted() {
+/// Completes the records from a list. Asks for another list while a volume's agent is away.
+pub(crate) fn complete(store: &mut Store, agents: &mut Agents) {
+    if !agents.completes_records {
         return;
     }
     for (workload, instance) in store.instances_of(store.workloads.keys()) {
-        let port = agents.get(&instance.agent.id).and_then(|it| it.agent.port);
+        let port = agents
+            .get(&instance.agent.id)
+            .and_then(|known| known.agent.port);
         if instance.phase != Phase::Idle && instance.agent.port.is_none() && port.is_some() {
-            let set = |it: &mut Instance| Arc::make_mut(&mut it.agent).port = port;
+            let set = |instance: &mut Instance| Arc::make_mut(&mut instance.agent).port = port;
             store.edit_instance(&workload.name, &instance.id, set);
         }
     }
-}
-
-/// Takes the disks of volumes from the list of agents.
-pub(crate) fn add_disks(store: &mut Store, agents: &Agents) {
-    for copy in store
-        .volumes_without_disks()
-        .iter()
-        .filter_map(|it| it.current())
-    {
-        let resource = agents
-            .get(&copy.agent.id)
-            .and_then(|it| it.volume(&copy.id));
-        let disk = resource.and_then(|it| disk_of(&it.to_proto()));
-        store.edit_copy(&copy.id, |it| it.disk = disk);
+    let volumes = store.volumes.clone();
+    for copy in volumes.values().filter_map(|volume| volume.current()) {
+        if copy.disk.is_none() {
+            let resource = agents
+                .get(&copy.agent.id)
+                .and_then(|known| known.volume(&copy.id));
+            let disk = resource.and_then(|resource| disk_of(&resource.to_proto()));
+            store.edit_copy(&copy.id, |copy| copy.disk = disk);
+        }
     }
+    agents.completes_records = store.volumes.values().any(|volume| lacks_disk(volume));
 }

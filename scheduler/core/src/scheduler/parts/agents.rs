@@ -45,8 +45,8 @@ pub(crate) struct Agents {
     next_list: Timestamp,
     /// A plan waits for a list that is requested at this time or later.
     required_from: Timestamp,
-    /// Whether instances of an earlier release wait for a list, to learn their agents' ports.
-    are_ports_wanted: bool,
+    /// Whether records of an earlier release wait for a list, to learn what they lack.
+    pub(crate) completes_records: bool,
     changes: BTreeSet<Changed>,
 }
 
@@ -69,9 +69,9 @@ pub(crate) enum DrainCause {
 }
 
 impl Agents {
-    pub(crate) fn new(are_ports_wanted: bool) -> Self {
+    pub(crate) fn new(completes_records: bool) -> Self {
         Self {
-            are_ports_wanted,
+            completes_records,
             ..Self::default()
         }
     }
@@ -321,14 +321,6 @@ impl Agents {
         if self.list_state == ListState::Refused && self.known.remove(id).is_some() {
             self.changes.insert(Changed::Agents);
         }
-    }
-
-    pub(crate) fn are_ports_wanted(&self) -> bool {
-        self.are_ports_wanted
-    }
-
-    pub(crate) fn take_ports_wanted(&mut self) -> bool {
-        mem::take(&mut self.are_ports_wanted)
     }
 
     pub(crate) fn is_draining(&self, id: &AgentId) -> bool {

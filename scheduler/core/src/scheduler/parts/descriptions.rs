@@ -8,7 +8,6 @@ use std::mem;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use extensions::Extension;
 use extensions::descriptions::{Describe, Described, Description};
 use extensions::exchange::{Exchange, Intervals, Status};
 use model::AgentId;
@@ -192,7 +191,7 @@ impl Descriptions {
         let (agent, address) = self.strangers.get(id)?;
         let agent = &*agents.get(agent)?.agent;
         // Other agents may be silent because they have no descriptions.
-        let will_answer = agent.has(Extension::RememberedLaunches) == Some(true);
+        let will_answer = agent.has_extensions() == Some(true);
         let is_awaited = will_answer || !self.cannot_answer(*address);
         (self.stored(*address, id).is_none() && !self.is_unsupported(*address) && is_awaited)
             .then_some(agent)

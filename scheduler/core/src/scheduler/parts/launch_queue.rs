@@ -106,10 +106,6 @@ impl LaunchQueue {
         self.demands.contains_key(name)
     }
 
-    pub(crate) fn get(&self, name: &Name) -> Option<&Demand> {
-        self.demands.get(name)
-    }
-
     pub(crate) fn get_mut(&mut self, name: &Name) -> Option<&mut Demand> {
         self.demands.get_mut(name)
     }

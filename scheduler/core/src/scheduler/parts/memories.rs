@@ -8,7 +8,6 @@ use std::mem;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use extensions::Extension;
 use extensions::exchange::{Exchange, Intervals, Status};
 use extensions::launches::{Launch, Recall, Recalled};
 use messages::v1::TaskStatus;
@@ -163,7 +162,7 @@ impl Memories {
 
     /// Returns whether an agent is there, and is silent or remembers too little.
     pub(crate) fn has_gap(&self, agent: &Agent) -> bool {
-        agent.has(Extension::RememberedLaunches) == Some(false)
+        agent.has_extensions() == Some(false)
             || (self.asked(agent).is_some() && !self.has_heard(agent))
     }
 
@@ -337,5 +336,5 @@ impl Memories {
 
 /// Returns `false` for an agent whose release remembers no launches.
 fn may_answer(agent: &Agent) -> bool {
-    agent.has(Extension::RememberedLaunches) != Some(false)
+    agent.has_extensions() != Some(false)
 }

@@ -162,7 +162,7 @@ impl<'a> Fit<'a> {
                 let cause = self.network_obstacle(task).unwrap_or_default();
                 format!("no suitable agent can have a private network: {cause}")
             }
-            Some(Shortage::Extension(_)) => self.old_agent(task).unwrap_or_default(),
+            Some(Shortage::Extensions) => self.old_agent(task).unwrap_or_default(),
             Some(shortage) => format!("no suitable agent has {}", lacking(task, shortage)),
         })
     }
@@ -180,13 +180,16 @@ impl<'a> Fit<'a> {
 
     /// Names an agent that suits a task's constraints, but is too old for it.
     pub(crate) fn old_agent(&self, task: &Task) -> Option<String> {
-        task.extension()?;
+        if !task.needs_extensions() {
+            return None;
+        }
         let constraints = Constraints::of(task);
         let mut suitable = self
             .agents
             .all()
             .filter(|it| !constraints.rule_out(&it.agent));
-        suitable.find_map(|it| Some(it.agent.too_old_for(it.agent.missing_extension(task)?)))
+        let old = suitable.find(|known| known.agent.lacks_extensions_for(task))?;
+        Some(old.agent.too_old())
     }
 
     /// Returns a further clause if a constraint needs an attribute that no agent has.
@@ -277,8 +280,8 @@ impl<'a> Fit<'a> {
             "is deactivated".to_owned()
         } else if self.lacks_volumes_of(instance) {
             format!("does not offer them to the role '{}'", self.role)
-        } else if let Some(extension) = known.agent.missing_extension(task) {
-            format!("can't run it: {}", known.agent.too_old_for(extension))
+        } else if known.agent.lacks_extensions_for(task) {
+            format!("can't run it: {}", known.agent.too_old())
         } else if let Some(obstacle) = known.agent.network_obstacle(task) {
             format!("can't have a private network: {obstacle}")
         } else {
@@ -388,7 +391,7 @@ pub(crate) fn lacking(task: &Task, shortage: Shortage) -> String {
     let needs = task.total_resources();
     match shortage {
         Shortage::Ability(ability) => ability.description().to_owned(),
-        Shortage::Extension(extension) => format!("Mesos {} or later", extension.since()),
+        Shortage::Extensions => format!("Mesos {} or later", extensions::FIRST_RELEASE),
         Shortage::Network => "private networks".to_owned(),
         Shortage::Constraint => "the properties that the constraints ask for".to_owned(),
         Shortage::Cpus => format!("{} CPUs", needs.cpus),

@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use actors::scheduler_driver::{SchedulerConfig, Transport};
 use daemon::store::{MemoryStore, StoreError};
-use frameworks::commands::Commands;
-use frameworks::{Framework, Settings};
 use messages::v1::framework_info::{Capability, capability};
 use messages::v1::{FrameworkInfo, TaskInfo, TaskState};
 use model::Role;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
+use run::commands::Commands;
+use run::{Framework, Settings};
 use runtime::{Node, Placement};
 use simulator::{Cluster, Fault, MASTER, Outcome, simulate};
 use zookeeper::detector::FixedDetector;

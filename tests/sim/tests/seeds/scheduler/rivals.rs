@@ -6,12 +6,12 @@ use actors::framework::{Room, TaskSpec};
 use actors::scheduler_driver::{SchedulerActor, SchedulerConfig, SchedulerDriver};
 use client::detector::FixedDetector;
 use daemon::store::{MemoryStore, StoreError};
-use frameworks::commands::Commands;
-use frameworks::{Framework, Settings};
 use messages::v1::framework_info::{Capability, capability};
 use messages::v1::{FrameworkInfo, Offer, TaskInfo, TaskStatus};
 use model::claims::make_preemptible;
 use model::{Role, TaskId};
+use run::commands::Commands;
+use run::{Framework, Settings};
 use runtime::{Actor, Context, Declaration, Node, Placement};
 use scheduler_batch::definition;
 use serde_json::json;
@@ -59,6 +59,11 @@ pub enum Manner {
 }
 
 impl Rival {
+    /// Returns whether it is a batch whose commands have a time limit.
+    pub const fn has_timeout(&self) -> bool {
+        matches!(self.manner, Manner::Batch { count, .. } if count.is_multiple_of(4))
+    }
+
     fn role(&self) -> Role {
         let without_team = if self.shares_quota { "scheduler" } else { "*" };
         Role::parse(self.team.map_or(without_team, |it| TEAMS[it])).expect("this is a role")
@@ -149,7 +154,7 @@ async fn compete(name: String, rival: Rival, scene: &Scene) -> turmoil::Result {
                 plan.set(commands, Clone::clone(&needs), 1)
                     .expect("the plan is new");
                 // With time limits, short commands borrow the room that is held for large ones.
-                if count % 4 == 0 {
+                if rival.has_timeout() {
                     plan.configure(definition::Settings {
                         needs,
                         attempts: 1,

@@ -6,10 +6,10 @@ use std::path::PathBuf;
 
 use agent::{Answer, ArchiveStream, FolderChange, FolderState, Packer, VolumeFiles};
 use extensions::image_settings::{LeftFiles, ListedUpload};
+use extensions::transfers::Order;
 use futures_util::future::LocalBoxFuture;
 use serde_json::json;
 use tokio::io::Join;
-use transfers::Order;
 
 use super::{Volumes, id};
 use crate::events::Event;

@@ -1,4 +1,4 @@
-//! Programs of earlier releases, compiled with today's runtime.
+//! A program of the last release, compiled with today's runtime.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -7,26 +7,24 @@ use tempfile::TempDir;
 use tests::hosts::Host;
 use tests::process::Process;
 
-use super::libraries::compile_into;
+use super::libraries::{PROGRAMS, compile_into};
 
-pub(crate) const RELEASES: [&str; 2] = ["f2f396b8", "e5749981"];
 /// A link to a dead machine ends within half of this time. A busy machine may stall a process for a third of it.
 const SILENCE_SECONDS: &str = "18";
 pub(crate) const RESPONSE: &str = "the response is 42";
 pub(crate) const EXIT: &str = "server can't be reached";
 
-/// A release's `programs/talk.rs`, compiled with today's runtime.
+/// The last release's `programs/talk.rs`, compiled with today's runtime.
 pub(crate) struct Talk(TempDir);
 
 impl Talk {
-    pub(crate) fn compile(release: &str) -> Self {
-        let releases = Path::new(env!("CARGO_MANIFEST_DIR")).join("releases");
-        let source = releases.join(release).join("programs/talk.rs");
+    pub(crate) fn compile() -> Self {
+        let source = Path::new(PROGRAMS).join("talk.rs");
         let folder = tempfile::tempdir().unwrap();
-        let crates = ["runtime", "runtime_actors", "serde"];
+        let crates = ["runtime", "serde"];
         let output = compile_into(&source, folder.path(), &crates, &["-Cstrip=symbols"]);
         let errors = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{release}: {errors}");
+        assert!(output.status.success(), "{errors}");
         Self(folder)
     }
 
@@ -66,11 +64,4 @@ pub(crate) fn converse(client: &Path, server: &Path) -> String {
     client.wait_for_line(EXIT);
     assert!(client.wait().success());
     client.printed()
-}
-
-#[test]
-fn their_programs_talk_to_each_other_on_todays_runtime() {
-    let [older, newer] = RELEASES.map(Talk::compile);
-    converse(&older.path(), &newer.path());
-    converse(&newer.path(), &older.path());
 }

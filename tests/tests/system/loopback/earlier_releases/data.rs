@@ -14,7 +14,11 @@ use tests::http;
 use tests::process::{Process, program};
 use tests::scheduler::Scheduler;
 
-use super::{fixture, fixture_json, fixture_text, unpack};
+use super::{fixture, fixture_json, unpack};
+use crate::loopback::scheduler_api::{ServiceCluster, assert_has};
+
+/// The first port of the tasks of a test with a scheduler.
+const PORTS: u16 = 27_900;
 
 /// The work directory and boot in which the release's agent ran.
 const FORMER_WORK_DIR: &str = "/srv/mesos/agent";
@@ -188,17 +192,15 @@ fn its_agent_returns_with_its_tasks_and_containers() {
     );
 }
 
-/// Starts a framework with the release's state file, and with its work in a file of this content.
-fn resume(cluster: &Cluster, name: &str, flag: &str, content: &str) -> Process {
-    let (state, file) = (format!("{name}.state"), format!("{name}.txt"));
-    let folder = cluster.folder.path();
-    fs::copy(fixture(&state), folder.join(&state)).unwrap();
-    fs::write(folder.join(&file), content).unwrap();
-    let mut command = Command::new(program(&format!("mesos-{name}")));
+/// Starts `mesos-run` with the release's state file and commands.
+fn resume_run(cluster: &Cluster) -> Process {
+    let state = cluster.folder.path().join("run.state");
+    fs::copy(fixture("run.state"), &state).unwrap();
+    let mut command = Command::new(program("mesos-run"));
     command
-        .current_dir(folder)
         .arg(format!("--master={}", cluster.address))
-        .args([format!("--state={state}"), format!("{flag}={file}")]);
+        .arg(format!("--state={}", state.display()))
+        .arg(format!("--commands={}", fixture("commands.txt").display()));
     Process::start(&mut command)
 }
 
@@ -214,27 +216,39 @@ fn tasks_of(cluster: &Cluster, state: &str) -> Vec<Value> {
 #[test]
 fn its_run_continues_without_repeating_a_command() {
     let cluster = Cluster::start();
-    let mut run = resume(&cluster, "run", "--commands", &fixture_text("commands.txt"));
+    let mut run = resume_run(&cluster);
     // The first command would fail here. The second one was lost with its agent.
     assert!(run.wait().success());
     assert_eq!(tasks_of(&cluster, "run.state"), ["command-2.3"]);
 }
 
-#[test]
-fn its_services_replace_their_lost_instance() {
-    let cluster = Cluster::start();
-    let services = r#"{"web": {"command": "exec sleep 1000"}}"#;
-    let _services = resume(&cluster, "services", "--services", services);
-    cluster.wait_for_metric("master/tasks_running", |count| count > 0.0);
-    assert_eq!(tasks_of(&cluster, "services.state"), ["web.2"]);
+/// Deploys the service file that `mesos state convert` makes of a state file, and returns it.
+fn deploy_converted(site: &ServiceCluster, state: &str) -> String {
+    let file = site.mesos(
+        0,
+        &format!("state convert {}", fixture(state).display()),
+        "",
+    );
+    site.deploy(0, &file);
+    file
 }
 
 #[test]
-fn its_jobs_remember_their_last_run() {
-    let cluster = Cluster::start();
-    let job = json!({"command": "true", "every": "5200weeks"});
-    let jobs = json!({"once": job, "new": job}).to_string();
-    let _jobs = resume(&cluster, "jobs", "--jobs", &jobs);
-    cluster.wait_for_metric("master/tasks_finished", |count| count > 0.0);
-    assert_eq!(tasks_of(&cluster, "jobs.state"), ["new.2"]);
+fn the_state_files_of_services_and_jobs_become_service_files() {
+    let site = ServiceCluster::start(PORTS);
+    let file = deploy_converted(&site, "services.state");
+    let id = &fixture_json("services.state")["id"];
+    assert_has(&file, &format!("mesos teardown {}", id.as_str().unwrap()));
+    assert_has(&site.mesos(0, "status web", ""), "1/1");
+    assert_has(&site.mesos(0, "show web", ""), "exec sleep 1000");
+
+    // The job has had its run of this century.
+    assert_has(&deploy_converted(&site, "jobs.state"), "Successes: 1");
+    assert_has(&site.mesos(0, "status once", ""), "2126-");
+
+    deploy_converted(&site, "../3eb35a79/services.state");
+    assert_has(&site.mesos(0, "status worker", ""), "3/3");
+    deploy_converted(&site, "../3eb35a79/jobs.state");
+    assert_has(&site.mesos(0, "show count", ""), "fetch");
+    assert_has(&site.mesos(0, "show fetch", ""), "retries: 2");
 }

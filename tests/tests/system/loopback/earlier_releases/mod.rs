@@ -1,8 +1,7 @@
-//! Tests that users of a release can upgrade: its data opens, and its interfaces are still there.
+//! Tests that users of a release can upgrade: its data opens, and the programs of its manual compile.
 
 pub(crate) mod actors;
 pub(crate) mod data;
-mod interfaces;
 mod libraries;
 
 use std::fs::{self, File};
@@ -20,15 +19,6 @@ pub(crate) fn fixture(name: &str) -> PathBuf {
 
 pub(crate) fn fixture_text(name: &str) -> String {
     fs::read_to_string(fixture(name)).unwrap()
-}
-
-/// Returns the lines of a list. Each release has only those that it added.
-fn lines_of_releases(name: &str) -> Vec<String> {
-    let files = ["d97c432", "e09da0ff"].map(|release| fixture(&format!("../{release}/{name}")));
-    let texts = files.iter().filter_map(|it| fs::read_to_string(it).ok());
-    let lines = Vec::from_iter(String::from_iter(texts).lines().map(str::to_owned));
-    assert!(!lines.is_empty(), "no release has {name}");
-    lines
 }
 
 pub(crate) fn fixture_json(name: &str) -> Value {

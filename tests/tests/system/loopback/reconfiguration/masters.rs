@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, metric, spawn_agent};
+use tests::cluster::{Cluster, spawn_agent};
 use tests::http;
 use tests::process::{Process, program};
 use tests::scheduler::{Scheduler, framework_info};
@@ -79,17 +79,4 @@ fn a_registry_in_memory_needs_no_work_directory() {
     let master = Process::start(command.current_dir(folder.path()));
     master.wait_for_line("elected: the registry is recovered");
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
-}
-
-#[test]
-fn former_metrics_are_still_served() {
-    let cluster = Cluster::start();
-    assert_eq!(cluster.metric("master/open_to_all"), 1.0);
-    for name in [
-        "containerizer/mesos/template_failures",
-        "runtime/answer_bytes_waiting",
-        "runtime/answers_ended_reader_slow",
-    ] {
-        assert_eq!(metric(cluster.agents[0].1, name), 0.0);
-    }
 }

@@ -6,6 +6,12 @@ use super::{ServiceCluster, assert_has};
 const GUESSES: &[(&str, i32, &str)] = &[
     ("services", 0, "web "),
     ("jobs", 0, "web "),
+    ("jobs list", 0, "web "),
+    (
+        "services --services=a.json --state=a",
+        2,
+        "`mesos state convert FILE`",
+    ),
     ("service ls", 0, "web "),
     ("job status", 0, "web "),
     ("services --json", 0, "\"summary\""),

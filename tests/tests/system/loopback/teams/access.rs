@@ -11,7 +11,11 @@ use super::{NODE1, assert_refused, command, run};
 const STEPS: &[(&str, &str, &str)] = &[
     ("roles weight db 2", "update_weights", "roles"),
     ("quota set db --limit=cpus:2", "update_quotas", "roles"),
-    ("reserve node1 db disk:100", "reserve_resources", "roles"),
+    (
+        "reservations add node1 db disk:100",
+        "reserve_resources",
+        "roles",
+    ),
     (
         "volumes create node1 db pg --size=10MB",
         "create_volumes",
@@ -25,7 +29,7 @@ const STEPS: &[(&str, &str, &str)] = &[
         "creator_principals",
     ),
     (
-        "unreserve node1 db",
+        "reservations remove node1 db",
         "unreserve_resources",
         "reserver_principals",
     ),

@@ -14,41 +14,53 @@ fn a_reservation_is_kept_from_others_and_can_be_passed_down() {
     let cluster = start();
     let mut other = subscribe(&cluster, "other");
     assert_eq!(cpus(&other.offer()), 4.0);
-    mesos(&cluster, "reserve node1 db cpus:3;ports:[31000-31009]");
+    mesos(
+        &cluster,
+        "reservations add node1 db cpus:3;ports:[31000-31009]",
+    );
     other.wait_for("RESCIND", |_| true);
     assert_eq!(cpus(&other.offer()), 1.0);
     assert_prints(&cluster, "why other", "reserved for other roles");
 
-    mesos(&cluster, "reserve node1 db/main cpus:1 --from=db");
+    mesos(&cluster, "reservations add node1 db/main cpus:1 --from=db");
     let rows = "node1 db dynamic 2 cpus, ports [31000-31009] 2 cpus, ports [31000-31009]\n\
                 node1 db/main dynamic 1 cpus 1 cpus";
-    assert_prints(&cluster, "reserve", rows);
+    assert_prints(&cluster, "reservations", rows);
     assert_refused(
         &cluster,
         &[
             (
-                "reserve node1 web cpus:2",
+                "reservations add node1 web cpus:2",
                 "Wanted: 2 cpus. Available: 1 cpus",
             ),
-            ("reserve node1 web cpus:1 --from=db", "not a parent role"),
-            ("reserve node1 web", "<RESOURCES>"),
-            ("reserve node1 * cpus:1", "default role"),
-            ("reserve node1 web cpus(web):1", "leave it out"),
-            ("reserve node1 web memory:1", "did you mean 'mem'"),
-            ("reserve web node1 cpus:1", "`mesos agents` lists them"),
-            ("unreserve node1 web", "has no reservation"),
-            ("unreserve node1 db cpus:3", "Too little is reserved"),
+            (
+                "reservations add node1 web cpus:1 --from=db",
+                "not a parent role",
+            ),
+            ("reservations add node1 web", "<RESOURCES>"),
+            ("reservations add node1 * cpus:1", "default role"),
+            ("reservations add node1 web cpus(web):1", "leave it out"),
+            ("reservations add node1 web memory:1", "did you mean 'mem'"),
+            (
+                "reservations add web node1 cpus:1",
+                "`mesos agents` lists them",
+            ),
+            ("reservations remove node1 web", "has no reservation"),
+            (
+                "reservations remove node1 db cpus:3",
+                "Too little is reserved",
+            ),
         ],
     );
-    assert_prints(&cluster, "reserve", rows);
-    mesos(&cluster, "unreserve node1 db/main");
+    assert_prints(&cluster, "reservations", rows);
+    mesos(&cluster, "reservations remove node1 db/main");
     assert_prints(
         &cluster,
-        "unreserve node1 db cpus:1",
+        "reservations remove node1 db cpus:1",
         "Still reserved: 2 cpus",
     );
-    mesos(&cluster, "unreserve node1 db");
-    assert!(!mesos(&cluster, "reserve").contains("node1"));
+    mesos(&cluster, "reservations remove node1 db");
+    assert!(!mesos(&cluster, "reservations").contains("node1"));
 }
 
 #[test]
@@ -56,7 +68,7 @@ fn data_is_deleted_only_when_it_is_unused_and_on_confirmation() {
     let cluster = start();
     let create = "volumes create node1 db pg --size=1GB";
     assert_refused(&cluster, &[(create, "`mesos reservations add node1 db")]);
-    mesos(&cluster, "reserve node1 db disk:2048");
+    mesos(&cluster, "reservations add node1 db disk:2048");
     mesos(&cluster, create);
     let file = cluster
         .folder
@@ -107,7 +119,7 @@ fn data_is_deleted_only_when_it_is_unused_and_on_confirmation() {
         &cluster,
         &[
             ("volumes resize pg --size=3GB", "another 1 GB disk"),
-            ("unreserve node1 db", "Tasks or volumes use"),
+            ("reservations remove node1 db", "Tasks or volumes use"),
             ("volumes destroy pg", "Add --yes"),
         ],
     );
@@ -117,14 +129,18 @@ fn data_is_deleted_only_when_it_is_unused_and_on_confirmation() {
 
     mesos(&cluster, "volumes destroy pg --yes");
     assert!(!file.exists());
-    assert_prints(&cluster, "unreserve node1 db", "Unreserved 2 GB disk");
+    assert_prints(
+        &cluster,
+        "reservations remove node1 db",
+        "Unreserved 2 GB disk",
+    );
 }
 
 #[test]
 fn a_terminal_is_asked_for_the_id_of_the_volume() {
     let cluster = start();
     for role in ["a", "b"] {
-        mesos(&cluster, &format!("reserve node1 {role} disk:10"));
+        mesos(&cluster, &format!("reservations add node1 {role} disk:10"));
         mesos(
             &cluster,
             &format!("volumes create node1 {role} pg --shared"),

@@ -5,17 +5,26 @@ use tests::machines::Machine;
 
 use crate::loopback::packages::repository;
 use crate::machines::kept_cluster::{self, AGENT, LAPTOP};
-use crate::machines::upgrades::{assert_is_upgraded, under_load};
+use crate::machines::upgrades::{assert_is_upgraded, open_with_extras, under_load};
 use crate::machines::{assert_harmless, kept_work, machines};
 
 #[test]
-fn a_cluster_of_349cdf01_opens_with_all_its_work() {
+fn a_cluster_of_06381fb8_opens_with_all_its_work() {
+    open_with_extras(
+        &repository().join("tests/releases/06381fb8/cluster"),
+        "was skipped",
+        |_| (),
+    );
+}
+
+#[test]
+fn a_cluster_of_349cdf01_opens_with_its_data_and_its_results() {
     let mut machines = machines(LAPTOP);
     let fixture = repository().join("tests/releases/349cdf01/cluster");
     kept_work::provide_image(&machines);
     kept_cluster::restore(&mut machines, &fixture);
     kept_cluster::check(&machines);
-    kept_work::check(&machines);
+    kept_work::check_data(&machines);
     kept_work::use_up(&mut machines);
 }
 

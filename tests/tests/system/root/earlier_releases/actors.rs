@@ -1,4 +1,4 @@
-//! Actors of earlier releases on today's runtime, between hosts with faults.
+//! Actors of the last release on today's runtime, between hosts with faults.
 
 use tests::hosts::Network;
 use tests::process::Process;
@@ -8,7 +8,7 @@ use crate::loopback::earlier_releases::actors::{EXIT, RESPONSE, Talk};
 #[test]
 fn a_request_gets_its_response_whatever_the_askers_address() {
     let network = Network::create(2);
-    let (talk, asker) = (Talk::compile("e5749981"), &network.hosts[0]);
+    let (talk, asker) = (Talk::compile(), &network.hosts[0]);
     let (_server, pid) = talk.serve(&network.hosts[1]);
     let ask = |address: &str| talk.start(asker, &[address, &pid]).wait_for_line(RESPONSE);
     // Hosts have no route for IPv6, so the pids of the second have `::1`.
@@ -32,7 +32,7 @@ fn links_end_without_a_gap_after_a_power_cut_and_cuts_in_one_direction() {
     let [server, mortal, watcher, deaf, mute] = &network.hosts[..] else {
         panic!("five hosts")
     };
-    let talk = Talk::compile("e5749981");
+    let talk = Talk::compile();
     let ((_server, pid), (_mortal, mortal_pid)) = (talk.serve(server), talk.serve(mortal));
     let clients = [
         talk.subscribe(watcher, &mortal_pid),

@@ -50,3 +50,30 @@ fn a_later_release_is_replaced_only_on_request() {
     let refusal = format!("has Mesos 99.0.0, and Mesos {RELEASE} may not read its state");
     assert!(printed.contains(&refusal), "{printed}");
 }
+
+#[test]
+fn running_daemons_from_before_the_last_release_are_not_replaced() {
+    require_tools();
+    let script = r#"cp target/packages/*.deb "$folder/own.deb"
+        cp packaging/before-install "$folder/rpm-script"
+        unshare --pid --fork --mount-proc="$folder/proc" chroot "$folder" bash -eu -c '
+          pretend() { printf "%s\n" \#!/bin/sh "echo mesos $1" | install /dev/stdin /usr/bin/mesos; }
+          touch /usr/bin/mesos-run
+          cp /usr/bin/bash /usr/sbin/mesos-agent
+          exec 3< <(exec /usr/sbin/mesos-agent -c "echo; sleep 1000; :")
+          read -r <&3
+          pretend 1.14.0
+          if sh /rpm-script || dpkg --install own.deb; then exit 1; fi
+          pretend 1.15.0
+          sh /rpm-script
+          pretend 1.14.0
+          kill $!; wait $! || true
+          dpkg --install own.deb' 2>&1"#;
+    let printed = run(script, system().path());
+    let refusal = "Mesos 1.14.0, whose process";
+    assert_eq!(printed.matches(refusal).count(), 2, "{printed}");
+    assert!(
+        printed.contains("Upgrade the cluster to 1.15 first"),
+        "{printed}"
+    );
+}

@@ -103,11 +103,7 @@ impl Attachments {
 /// Returns the name that the plugins `bridge` and `ptp` give to a container's chain.
 fn chain_name(network: &str, container: &str) -> String {
     let hash = Sha512::digest(format!("{network}{container}"));
-    let digits = hash
-        .iter()
-        .take(CHAIN_HASH_BYTES)
-        .map(|it| format!("{it:02x}"));
-    format!("CNI-{}", digits.collect::<String>())
+    format!("CNI-{}", hex::encode(hash.split_at(CHAIN_HASH_BYTES).0))
 }
 
 /// Returns the IPv4 addresses in a plugin's result, each with the length of its prefix.

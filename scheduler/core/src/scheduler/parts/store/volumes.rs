@@ -20,8 +20,6 @@ pub(super) struct VolumeIndex {
     moving: BTreeSet<VolumeName>,
     /// Those with a copy that is destroyed once no task has it.
     discarding: BTreeSet<VolumeName>,
-    /// Those whose current copy is from a release that did not store its disk.
-    without_disks: BTreeSet<VolumeName>,
     /// Those that have changed since their descriptions were last sent.
     edited: BTreeSet<VolumeName>,
     /// The copies on which this leader has launched or seen a task.
@@ -42,10 +40,8 @@ impl VolumeIndex {
         self.by_copy.extend(ids.map(|id| (id, new.name.clone())));
         self.edited.insert(new.name.clone());
         let has_discarded = new.copies.iter().any(|it| it.state == CopyState::Discarded);
-        let lacks_disk = new.current().is_some_and(|it| it.disk.is_none());
         set_member(&mut self.moving, &new.name, new.moving.is_some());
         set_member(&mut self.discarding, &new.name, has_discarded);
-        set_member(&mut self.without_disks, &new.name, lacks_disk);
     }
 }
 
@@ -126,10 +122,6 @@ impl Store {
 
     pub(crate) fn volumes_with_discarded_copies(&self) -> Vec<Arc<Volume>> {
         self.look_up(&self.volume_index.discarding)
-    }
-
-    pub(crate) fn volumes_without_disks(&self) -> Vec<Arc<Volume>> {
-        self.look_up(&self.volume_index.without_disks)
     }
 
     fn look_up(&self, names: &BTreeSet<VolumeName>) -> Vec<Arc<Volume>> {

@@ -1,4 +1,0 @@
-//! The former name of [`extensions::networks`].
-
-#[doc(hidden)]
-pub use extensions::networks::*;
