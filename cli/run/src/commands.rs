@@ -1,11 +1,12 @@
-//! The flags and the help of `mesos run`. `options` reads what the user wants, and `doubts` warns of it.
+//! The flags and the help of `mesos run`. `options` reads what the user wants, `words` makes the command, and `scripts` checks it.
 
-pub(crate) mod doubts;
 mod help;
 mod list_file;
 mod options;
+pub(crate) mod scripts;
 #[cfg(test)]
 mod tests;
+mod words;
 
 use daemon::flags::Program;
 pub use scheduler_batch::commands::{AT_MOST_LABEL, Commands, MAINTENANCE_LABEL};
@@ -18,7 +19,7 @@ pub const PROGRAM: Program = Program {
     name: "mesos-run",
     version: concat!("mesos ", env!("CARGO_PKG_VERSION")),
     environment_prefix: "FRAMEWORK_",
-    arguments: "[SHELL_COMMAND | -- PROGRAM [ARGUMENT...]]",
+    arguments: "[SHELL_COMMAND | [--] PROGRAM [ARGUMENT...]]",
     flags: &[options::FLAGS, COMMON],
 };
 

@@ -23,7 +23,7 @@ use tokio::time::{Instant, sleep};
 use uploads::sending::{self, Archive};
 
 use crate::collect::Pattern;
-use crate::commands::{doubts, read_list, read_settings};
+use crate::commands::{read_list, read_settings, scripts};
 use crate::flags::{Common, duration};
 use crate::program::caution;
 use crate::shell;
@@ -221,12 +221,12 @@ fn read_script(flags: &Flags, settings: &mut Settings) -> Result<CommandList, Bo
     }
     let text =
         read_text(path).map_err(|error| format!("Can't read the script '{path}': {error}"))?;
+    scripts::check_script(&text, settings, flags.is_given("array"))?;
     if let Some(line) = text.lines().find(|it| it.starts_with("#SBATCH")) {
         caution(&format!(
             "'{line:.60}' and other #SBATCH lines have no effect. Give flags such as --cpus, --mem, --timeout and --array"
         ));
     }
-    doubts::about_submitted(&text, settings).for_each(|doubt| caution(&doubt));
     let name = Path::new(path).file_name().unwrap_or_default();
     let name = name.to_string_lossy().into_owned();
     settings.script = Some(Script { name, text });

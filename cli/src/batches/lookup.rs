@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use client::cluster::{Cluster, ClusterError};
 use runtime_core::percent::encode;
+use scheduler_batch::api::BatchStatus;
 use tokio::time::sleep;
 
 use super::hosted::Hosted;

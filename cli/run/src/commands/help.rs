@@ -8,7 +8,7 @@ const HEAD: &str = "\
 Runs one command or thousands on the cluster, and waits until they have ended.
 
 Usage: mesos run [FLAGS] 'SHELL COMMAND'
-  or:  mesos run [FLAGS] -- PROGRAM [ARGUMENT...]
+  or:  mesos run [FLAGS] [--] PROGRAM [ARGUMENT...]
 ";
 
 /// The titles of the groups, and the names of their flags.

@@ -15,7 +15,7 @@ use scheduler_batch::template::{INPUT_VARIABLE, PLACEHOLDER, Template, check_pla
 use scheduler_core::spec::units::megabytes;
 
 use super::list_file::ListFile;
-use super::{Commands, doubts};
+use super::{Commands, scripts, words};
 use crate::flags::duration;
 use crate::program::caution;
 use crate::shell;
@@ -270,8 +270,7 @@ pub(crate) fn read_list(
         let on_doubt = |doubt| caution(&format!("'{}': {doubt}", path.display()));
         let commands =
             ListFile::new(flags, &path)?.read_commands(|file| shell::parse(file, on_doubt))?;
-        (commands.iter()).try_for_each(|command| shell::check_spaces(command))?;
-        warn_of_scripts(&commands, settings, flags);
+        (commands.iter()).try_for_each(|command| scripts::check_command(command, settings))?;
         return Ok(CommandList::Lines(commands.join("\n")));
     }
     if settings.image.is_some() && (words.is_empty() || flags.is_rest_verbatim()) {
@@ -280,19 +279,9 @@ pub(crate) fn read_list(
         return Err(USAGE.into());
     }
     let has_inputs = flags.is_given("each_line") || flags.is_given("array");
-    if !flags.is_rest_verbatim() {
-        doubts::check_first_word(words)?;
-    }
-    doubts::check_words(words, flags.within_rest(), has_inputs)?;
-    if let Some(doubt) =
-        doubts::about_words(words, flags.within_rest()).filter(|_| !flags.is_rest_verbatim())
-    {
-        caution(&doubt);
-    }
-    let command = command_of(flags, stored);
-    shell::check_spaces(&command)?;
+    let command = words::command(flags, stored)?;
     match (&settings.arguments, &settings.shell) {
-        (None, _) => warn_of_scripts(std::slice::from_ref(&command), settings, flags),
+        (None, _) => scripts::check_command(&command, settings)?,
         (Some(_), Some(_)) => {
             return Err(
                 "--shell needs a shell command, and not the image's or one after --".into(),
@@ -313,9 +302,6 @@ pub(crate) fn read_list(
 /// Checks a template, and reads `--each-line` or `--array` for it.
 fn read_inputs(flags: &Flags, template: String) -> Result<CommandList, Box<dyn Error>> {
     check_placeholders(&template)?;
-    if let Some(doubt) = doubts::about_template(&template) {
-        caution(&doubt);
-    }
     let parsed = Template::parse(&template);
     if !parsed.uses_input() {
         return Err(format!(
@@ -337,39 +323,6 @@ fn read_inputs(flags: &Flags, template: String) -> Result<CommandList, Box<dyn E
         .read_inputs(|file| input_lines(file, parsed.needs_number()))?
         .join("\n");
     Ok(CommandList::EachLine { template, lines })
-}
-
-/// Warns of the first command that would hardly do what was meant.
-fn warn_of_scripts(scripts: &[String], settings: &Settings, flags: &Flags) {
-    let has_files = settings.upload.is_some() || flags.is_given("file");
-    let is_in_empty_folder = settings.workdir.is_none() && settings.image.is_none() && !has_files;
-    let of_program = scripts
-        .first()
-        .filter(|_| is_in_empty_folder)
-        .and_then(|it| doubts::about_program(it));
-    let is_sh = matches!(settings.shell.as_deref(), None | Some("sh" | "/bin/sh"));
-    let of_syntax = scripts
-        .iter()
-        .find_map(|it| doubts::about_script(it, is_sh));
-    let of_slurm = scripts
-        .iter()
-        .find_map(|script| doubts::about_slurm(script, &settings.env));
-    for doubt in [of_program, of_syntax, of_slurm].into_iter().flatten() {
-        caution(&doubt);
-    }
-}
-
-/// Returns the command in the arguments: a program with its arguments if several words follow `--`, and
-/// otherwise the words of a shell command.
-fn command_of(flags: &Flags, stored: Option<&str>) -> String {
-    let words = flags.rest();
-    let (joined, quoted) = (words.join(" "), shell::quote(words));
-    match stored {
-        // The state of an earlier version must still match its command line.
-        Some(stored) if stored == joined || stored == quoted => stored.to_owned(),
-        _ if flags.is_rest_verbatim() && words.len() > 1 => quoted,
-        _ => joined,
-    }
 }
 
 /// Returns the resources of each command, in the form of `--resources`.

@@ -283,6 +283,26 @@ fn no_command_is_repeated_or_lost_if_client_agent_and_master_are_killed() {
 }
 
 #[test]
+fn several_words_are_a_program_with_its_arguments() {
+    let cluster = Cluster::start();
+    let folder = cluster.folder.path();
+    for name in ["old", "notes.txt", "old notes.txt"] {
+        fs::write(folder.join(name), "").unwrap();
+    }
+    printed(&cluster, &["run", "--workdir=.", "rm", "old notes.txt"]);
+    let left = ["old", "notes.txt", "old notes.txt"].map(|name| folder.join(name).exists());
+    assert_eq!(left, [true, true, false]);
+
+    let mut failing = mesos(&cluster, &["run", "sh", "-c", "exit 3"]);
+    assert!(!failing.wait().success());
+    assert!(
+        failing.printed().contains("status 3"),
+        "{}",
+        failing.printed()
+    );
+}
+
+#[test]
 fn the_habits_of_bash_and_gnu_parallel_work_or_are_reported() {
     let cluster = Cluster::start();
     let folder = cluster.folder.path();
@@ -307,21 +327,14 @@ fn the_habits_of_bash_and_gnu_parallel_work_or_are_reported() {
         folder.join("out/command-01.stdout").exists()
             && folder.join("out/command-10.stdout").exists()
     );
-    for (arguments, words) in [
-        (&["true &> log"][..], "--shell=bash"),
-        (&["echo", "a", "--name=b"], "echo doesn't get it"),
-        (&["--array=1", "echo {} {1}"], "{1} stays as it is"),
-        (
-            &["--output=out", "true"],
-            "the output of 10 earlier commands",
-        ),
-    ] {
-        assert!(run(arguments).contains(words), "{arguments:?}");
-    }
+    assert!(run(&["--output=out", "true"]).contains("the output of 10 earlier commands"));
     fs::write(folder.join("web.yaml"), "").unwrap();
     let agent = format!("--master={}", cluster.agents[0].1);
     for (arguments, words) in [
         (&["run", "web.yaml"][..], "`mesos deploy web.yaml`"),
+        (&["run", "true &> log"], "--shell=bash"),
+        (&["run", "echo", "a", "--name=b"], "write -- before echo"),
+        (&["run", "echo", "a", "|", "cat"], "'echo a | cat'"),
         (&["run", "--cpu=1", "true"], "did you mean --cpus?"),
         (&["run", "--mem=much", "true"], "a size such as 2GB"),
         (

@@ -85,12 +85,16 @@ fn old_names_in_variables_turn_authentication_on() {
 }
 
 #[test]
+fn a_syntax_error_among_the_variables_stops_the_start() {
+    let text = "A=1\nB=\"2\nMESOS_AUTHENTICATE=true\n";
+    let refusal = EtcFolder::new(&[("etc/default/mesos", text)]).refusal("master");
+    let cause = "/etc/default/mesos: line 2: unexpected EOF";
+    assert!(refusal.contains(cause), "{refusal}");
+}
+
+#[test]
 fn a_daemon_starts_and_warns_of_variables_that_have_no_effect() {
     for (text, words) in [
-        (
-            "A=1\nB=\"2\nMESOS_AUTHENTICATE=true\n",
-            "/etc/default/mesos: line 2: unexpected EOF",
-        ),
         (
             "A=1\nMESOS_AUTHENTICATE = true\n",
             "/etc/default/mesos: line 2 fails",

@@ -189,12 +189,11 @@ fn a_program_submits_scripts_and_asks_for_them_by_their_ids() {
         0,
         &["failed"],
     );
-    let doubts = ["no #! line", "$SLURM_ARRAY_TASK_ID is empty"];
     check(
         &site,
         "echo 'echo $SLURM_ARRAY_TASK_ID' | mesos submit -",
-        0,
-        &doubts,
+        1,
+        &["$MESOS_COMMAND_INPUT"],
     );
     check(&site, "mesos submit missing.sh", 1, &["missing.sh"]);
     check(
