@@ -21,10 +21,12 @@ pub enum Limit {
     NoRoom,
     /// The wall clock has stepped.
     ClockStep,
+    /// An older state was put back without a mark, and the agents that know of later launches are silent.
+    PutBack,
 }
 
 impl Limit {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 9] = [
         Self::Delay,
         Self::Outage,
         Self::Unreachable,
@@ -33,6 +35,7 @@ impl Limit {
         Self::LaterRequest,
         Self::NoRoom,
         Self::ClockStep,
+        Self::PutBack,
     ];
 
     /// Returns its name in the manual.
@@ -46,6 +49,7 @@ impl Limit {
             Self::LaterRequest => "later request",
             Self::NoRoom => "no room",
             Self::ClockStep => "clock step",
+            Self::PutBack => "unmarked put-back",
         }
     }
 }

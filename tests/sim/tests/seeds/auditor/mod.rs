@@ -159,7 +159,7 @@ impl Auditor {
             tasks: tasks::Tasks::default(),
             filters: filters::Filters::default(),
             mailboxes: mailboxes::Mailboxes,
-            peers: peers::Peers,
+            peers: peers::Peers::default(),
             panics: panics::Panics,
             acknowledgements: acknowledgements::Acknowledgements::default(),
             gone: gone::Gone::default(),

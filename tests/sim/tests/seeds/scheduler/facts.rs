@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use extensions::ends::Cause;
 use extensions::image_settings::{self, ImageSettings};
 use extensions::images::FilesId;
 use extensions::networks::{GroupName, List};
@@ -118,6 +119,8 @@ pub enum Fact {
     RivalSent(TaskId, AgentId, bool),
     /// The master has sent a kill for such a task.
     RivalKilled(TaskId),
+    /// An agent has reported that such a task has ended without success. It may report that again.
+    RivalFailed(TaskId, Cause),
     /// The master has changed the holds on an agent. Tells whether one of them is urgent.
     Held(AgentId, bool),
     /// A batch has ended. These commands have failed.
@@ -199,6 +202,8 @@ pub struct Launch {
     pub shared: Vec<String>,
     /// Whether its CPUs and memory are reserved.
     pub is_reserved: bool,
+    /// The memory of all its tasks.
+    pub megabytes: f64,
     pub run: Option<Run>,
     /// The name of its image.
     pub image: Option<String>,
@@ -268,6 +273,10 @@ fn image(task: &TaskInfo) -> Option<String> {
     Some(image.docker.as_ref()?.name.clone())
 }
 
+fn megabytes(task: &TaskInfo) -> f64 {
+    Resources::from_proto_lossy(&task.resources).mem().to_f64()
+}
+
 /// Returns the ID of the volume that a resource is.
 pub fn volume_id(resource: &Resource) -> Option<String> {
     Some(resource.disk.as_ref()?.persistence.as_ref()?.id.clone())
@@ -316,6 +325,7 @@ impl Launch {
                 .filter_map(volume_id)
                 .collect(),
             is_reserved: needs.all(|it| !it.is_unreserved()),
+            megabytes: tasks.iter().map(megabytes).sum(),
             run: run(),
             image: image(task),
             files: image_settings::label(task.labels.as_ref())

@@ -1,10 +1,10 @@
 //! The resources that the rivals and their teams hold, by the master's accounts.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use master_core::Snapshot;
-use model::Quantities;
+use model::{AgentId, FrameworkId, Quantities};
 
 use super::plan::Plan;
 use super::rivals::{TEAMS, number_of};
@@ -12,6 +12,10 @@ use super::rivals::{TEAMS, number_of};
 pub struct Holdings {
     /// The CPUs of each team's tasks.
     pub cpus: Vec<f64>,
+    /// The CPUs of each team's tasks on each agent.
+    pub cpus_on: BTreeMap<AgentId, Vec<f64>>,
+    /// The last time at which maintenance was announced for each agent.
+    pub maintenance: BTreeMap<AgentId, Duration>,
     /// The greatest share that each team has had since the last look, with its offers, in CPUs. As in the allocator,
     /// the resource of which it has most counts.
     pub peaks: Vec<f64>,
@@ -25,6 +29,8 @@ impl Holdings {
     pub fn new(plan: &Plan) -> Self {
         Self {
             cpus: vec![0.0; plan.weights.len()],
+            cpus_on: BTreeMap::new(),
+            maintenance: BTreeMap::new(),
             peaks: vec![0.0; plan.weights.len()],
             active: BTreeSet::new(),
             until: None,
@@ -63,6 +69,27 @@ impl Holdings {
             }
             if let Some(team) = plan.rivals[number].team {
                 self.cpus[team] += cpus;
+            }
+        }
+        self.see_agents(snapshot, plan, now);
+    }
+
+    fn see_agents(&mut self, snapshot: &Snapshot, plan: &Plan, now: Duration) {
+        let team_of = |framework: &FrameworkId| {
+            let framework = snapshot.frameworks.registered().get(framework)?;
+            plan.rivals[number_of(&framework.info().name)?].team
+        };
+        self.cpus_on.clear();
+        for (id, agent) in snapshot.agents.registered() {
+            let mut cpus = vec![0.0; plan.weights.len()];
+            for (framework, used) in agent.used() {
+                if let Some(team) = team_of(framework) {
+                    cpus[team] += used.scalar("cpus").to_f64();
+                }
+            }
+            self.cpus_on.insert(id.clone(), cpus);
+            if agent.unavailability().is_some() {
+                self.maintenance.insert(id.clone(), now);
             }
         }
     }

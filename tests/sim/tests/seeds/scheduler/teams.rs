@@ -54,14 +54,19 @@ fn finds(rule: &str, plant: impl Fn(&mut Plan, u64) -> Option<Seams>) -> bool {
 
 #[test]
 fn an_allocator_that_ignores_weights_is_found() {
-    for rule in ["shares", "turns"] {
-        let plant = |plan: &mut Plan, seed| {
-            let is_weighted = plan.weights.len() == 2 && plan.weights[0] != plan.weights[1];
-            (is_weighted && !plan.cluster.master.team_shares)
-                .then(|| Seams::with(ignores_weights, seed))
-        };
-        assert!(finds(rule, plant), "{rule}");
-    }
+    assert!(finds("turns", |plan, seed| {
+        let is_weighted = plan.weights.len() == 2 && plan.weights[0] != plan.weights[1];
+        (is_weighted && !plan.cluster.master.team_shares)
+            .then(|| Seams::with(ignores_weights, seed))
+    }));
+}
+
+#[test]
+fn a_master_that_never_preempts_for_a_share_is_found() {
+    assert!(finds("shares", |plan, _| {
+        plan.cluster.master.fair_share_timeout = Duration::from_secs(3600);
+        plan.cluster.master.team_shares.then(Seams::default)
+    }));
 }
 
 #[test]

@@ -190,6 +190,8 @@ pub struct Agent {
     pub broken_until: Duration,
     /// The last time at which a task was lost on it.
     pub last_loss: Option<Duration>,
+    /// The memory that no task uses, by the master's accounts. `None` until it has registered.
+    pub free_megabytes: Option<f64>,
 }
 
 impl Wish {
@@ -602,6 +604,8 @@ impl Truth {
             if agent.deactivation().is_some() || agent.unavailability().is_some() {
                 self.agents[number].drained = Some(now);
             }
+            let used: f64 = agent.used().values().map(|used| used.mem().to_f64()).sum();
+            self.agents[number].free_megabytes = Some(agent.total().mem().to_f64() - used);
             usable[number] = agent.is_active() && !self.is_draining(number);
         }
         for (agent, is_usable) in self.agents.iter_mut().zip(usable) {
@@ -849,6 +853,7 @@ impl Truth {
             | Fact::Recalled(_)
             | Fact::RivalSent(..)
             | Fact::RivalKilled(_)
+            | Fact::RivalFailed(..)
             | Fact::Held(..)
             | Fact::Synced(..)
             | Fact::BatchEnded(_)

@@ -80,4 +80,10 @@ impl Plan {
     pub fn has_restore(&self) -> bool {
         matches!(self.late_actions.last(), Some(Action::Recover(..)))
     }
+
+    /// Returns whether that restore leaves no mark in the state.
+    pub fn has_put_back(&self) -> bool {
+        let mut actions = self.late_actions.iter();
+        actions.any(|action| matches!(action, Action::PutBack))
+    }
 }

@@ -12,7 +12,6 @@ use scheduler_batch::api::State;
 use super::{Expectation, Report, Rule};
 use crate::events::Event;
 use crate::scheduler::facts::{BatchFact, Fact};
-use crate::scheduler::plan::Action;
 use crate::scheduler::rivals::DETACHED_PREFIX;
 use crate::scheduler::truth::Truth;
 
@@ -56,12 +55,7 @@ impl Batches {
     /// Returns whether the scheduler could know of a task, and of its end.
     fn is_within_reach(&self, task: &Task, truth: &Truth) -> bool {
         // Nothing tells the scheduler that a state which was put back is old, so it waits only briefly for the agents.
-        let is_put_back = truth.restored.is_some()
-            && truth
-                .plan
-                .late_actions
-                .iter()
-                .any(|it| matches!(it, Action::PutBack));
+        let is_put_back = truth.restored.is_some() && truth.plan.has_put_back();
         self.away
             .get(&task.agent)
             .is_none_or(|it| *it < task.started)

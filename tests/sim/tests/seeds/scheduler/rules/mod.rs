@@ -8,6 +8,7 @@ mod capacity;
 mod changes;
 mod clocks;
 mod data;
+mod demand;
 mod doubt;
 mod gates;
 mod images;
@@ -35,6 +36,7 @@ use std::any::Any;
 use std::sync::Arc;
 use std::time::Duration;
 
+use extensions::ends::TaskEnd;
 use extensions::launches::Recalled;
 use master::registrar::messages::Apply;
 use master_core::allocator::messages::UpdateEarmarks;
@@ -266,6 +268,12 @@ impl Rules {
             && update.status.state() == TaskState::TaskFinished
         {
             facts.push(Fact::SuccessReported((&update.status.task_id).into()));
+        } else if let Some(StatusUpdateMessage { update, .. }) = message.downcast_ref()
+            && is_rival(&update.status.task_id.value)
+            && update.status.state().is_terminal()
+        {
+            let cause = TaskEnd::of(&update.status).cause;
+            facts.push(Fact::RivalFailed((&update.status.task_id).into(), cause));
         } else if let Some(Recalled { launches, .. }) = message.downcast_ref() {
             let task = launches
                 .iter()

@@ -1,7 +1,8 @@
 //! At most once, where that was asked for: a singleton never runs twice at a time, and a run starts
 //! no more often than its job's retries allow. A database never runs twice on a volume of its group.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
+use std::time::Duration;
 
 use super::Rule;
 use crate::cases::Limit;
@@ -13,8 +14,23 @@ use crate::scheduler::workloads::{Layout, Workload};
 
 #[derive(Default)]
 pub struct Once {
-    /// The agents that have told their launches since the restore.
-    heard: BTreeSet<usize>,
+    /// The agents that have told their launches since the restore, and when each first did.
+    heard: BTreeMap<usize, Duration>,
+}
+
+impl Once {
+    /// Returns whether a state that was put back still looked like an ordinary failover at a time: each agent with a
+    /// lost launch was away or under faults, and had told nothing.
+    fn is_put_back_unnoticed(&self, time: Duration, truth: &Truth) -> bool {
+        let has_faults = !truth.plan.late_faults.is_empty();
+        let is_silent = |task: &Task| {
+            let told = self.heard.get(&task.launch.agent);
+            told.is_none_or(|told| time < *told) && (has_faults || truth.is_hidden(task))
+        };
+        let mut lost =
+            (truth.tasks.values()).filter(|task| task.has_arrived && truth.is_forgotten(task));
+        truth.plan.has_put_back() && lost.all(is_silent)
+    }
 }
 
 impl Rule for Once {
@@ -25,7 +41,7 @@ impl Rule for Once {
     fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
         match event {
             Event::Fact(Fact::Restored) => self.heard.clear(),
-            Event::Fact(Fact::Recalled(agent)) => _ = self.heard.insert(*agent),
+            Event::Fact(Fact::Recalled(agent)) => _ = self.heard.entry(*agent).or_insert(truth.now),
             _ => {}
         }
         let Event::Launched { task: id, .. } = event else {
@@ -74,7 +90,7 @@ impl Rule for Once {
                 // Nobody can know the number of a lost run for another time before its agent has told.
                 let (untold, others): (Vec<_>, Vec<_>) = others.partition(|other| {
                     truth.is_forgotten(other)
-                        && !self.heard.contains(&other.launch.agent)
+                        && !self.heard.contains_key(&other.launch.agent)
                         && (other.launch.run)
                             .is_some_and(|lost| lost.number == run.number && lost.due != run.due)
                 });
@@ -85,17 +101,21 @@ impl Rule for Once {
                 let has_time = |other: &&Run| {
                     other.due == run.due && is_scheduled(**other) && is_scheduled(run)
                 };
-                let starts = 1 + runs
-                    .iter()
-                    .filter(|other| has_number(other) || has_time(other))
-                    .count();
+                let is_same = |other: &&Run| has_number(other) || has_time(other);
+                let starts = 1 + runs.iter().filter(is_same).count();
                 let allowed = 1 + job.retries as usize;
                 let is_excess = starts > allowed;
                 // After a step of the clock, a time of the schedule can come again.
                 let is_time_repeated =
                     truth.has_clock_stepped && runs.iter().filter(has_number).count() < allowed;
+                let recorded = others.iter().filter(|other| !truth.is_forgotten(other));
+                let recorded = recorded.filter_map(|other| other.launch.run.as_ref());
+                let repeats_unknown_start = is_excess
+                    && recorded.filter(is_same).count() < allowed
+                    && self.is_put_back_unnoticed(truth.assigned_at(id), truth);
                 let limits = [
                     (is_excess && is_time_repeated, Limit::ClockStep),
+                    (repeats_unknown_start, Limit::PutBack),
                     (!is_excess && !untold.is_empty(), Limit::Unreachable),
                 ];
                 truth

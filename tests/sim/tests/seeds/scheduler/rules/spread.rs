@@ -2,9 +2,10 @@
 //! also under quota, in a drain and when it scales down. An agent on which launches fail is tried
 //! last.
 //!
-//! The scheduler doesn't move instances back after a fault, so only calm times are judged.
+//! The scheduler doesn't move instances back after a fault, so only calm times are judged. It waits for no agent that
+//! is full, so only the agents with room for each launch are compared.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use super::Rule;
@@ -19,11 +20,17 @@ const AVOIDED_AFTER: usize = 2;
 const AVOIDED_FOR: Duration = Duration::from_secs(20);
 /// Time in which the scheduler learns of a failed launch.
 const REPORTED_WITHIN: Duration = Duration::from_secs(2);
+/// The memory that a pod's executor needs beside its tasks.
+const EXECUTOR_MEGABYTES: f64 = 32.0;
 
 #[derive(Default)]
 pub struct Spread {
     /// The latest moment at which each service was complete.
     rests: BTreeMap<usize, Rest>,
+    /// The time and each agent's free memory at the looks within the scheduler's delay.
+    free_megabytes: VecDeque<(Duration, Vec<Option<f64>>)>,
+    /// The last time at which a launch went elsewhere while an agent had no room for it, by workload and agent.
+    last_full: BTreeMap<(usize, usize), Duration>,
 }
 
 struct Rest {
@@ -91,6 +98,26 @@ fn check_launch(launch: &Launch, truth: &Truth) -> Option<String> {
 }
 
 impl Spread {
+    fn note_free_memory(&mut self, truth: &Truth) {
+        let free = truth.agents.iter().map(|agent| agent.free_megabytes);
+        self.free_megabytes.push_back((truth.now, free.collect()));
+        self.free_megabytes.retain(|(at, _)| truth.now <= *at + LAG);
+    }
+
+    fn note_full_agents(&mut self, launch: &Launch, truth: &Truth) {
+        self.note_free_memory(truth);
+        let is_pod = !launch.sidecars.is_empty();
+        let needed = launch.megabytes + if is_pod { EXECUTOR_MEGABYTES } else { 0.0 };
+        for agent in (0..truth.agents.len()).filter(|agent| *agent != launch.agent) {
+            if (self.free_megabytes.iter())
+                .any(|(_, all)| all[agent].is_some_and(|free| free < needed))
+            {
+                self.last_full
+                    .insert((launch.program.workload, agent), truth.now);
+            }
+        }
+    }
+
     fn check_rest(&mut self, workload: usize, truth: &Truth) -> Option<String> {
         let layout = truth.service(workload).filter(|it| it.can_move())?.layout;
         let wishes = &truth.wishes[workload];
@@ -119,7 +146,11 @@ impl Spread {
             let skew = |rest: &Rest| skew(&rest.agents, layout, is_chosen, truth);
             skew(now) > 1 && (now.program != before.program || skew(now) > skew(&before))
         };
-        let is_worse = is_worse_among(&|it| is_good(it, before.at, truth));
+        let was_choice = |agent: usize| {
+            let last_full = self.last_full.get(&(workload, agent));
+            is_good(agent, before.at, truth) && last_full.is_none_or(|time| *time < before.at)
+        };
+        let is_worse = is_worse_among(&was_choice);
         let limits = [
             (now.wishes > before.wishes + 1, Limit::LaterRequest),
             (has_losses, Limit::NoRoom),
@@ -127,7 +158,7 @@ impl Spread {
             (truth.was_filled_since(since), Limit::NoRoom),
             (
                 (0..truth.agents.len())
-                    .filter(|it| is_good(*it, before.at, truth))
+                    .filter(|agent| was_choice(*agent))
                     .count()
                     < 2,
                 Limit::NoRoom,
@@ -147,12 +178,16 @@ impl Rule for Spread {
 
     fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
         match event {
-            Event::Fact(Fact::Sent(launch)) => check_launch(launch, truth),
+            Event::Fact(Fact::Sent(launch)) => {
+                self.note_full_agents(launch, truth);
+                check_launch(launch, truth)
+            }
             _ => None,
         }
     }
 
     fn look(&mut self, truth: &Truth) -> Option<String> {
+        self.note_free_memory(truth);
         (0..truth.wishes.len()).find_map(|it| self.check_rest(it, truth))
     }
 }

@@ -1,4 +1,4 @@
-//! Free room goes to the team that is furthest below its share.
+//! Free room goes to the team that is furthest below its share, if that team's claims accept the agent.
 //!
 //! Offers on several agents are under way at one time. So a team may be one command ahead, and the other team is
 //! judged by its greatest share around the launch. An unanswered offer is a part of that.
@@ -6,8 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use model::AgentId;
+
 use super::Rule;
-use super::shares::Demand;
+use super::demand::Demand;
 use crate::cases::Limit;
 use crate::events::Event;
 use crate::scheduler::facts::Fact;
@@ -26,15 +28,23 @@ const AFTERMATH: Duration = Duration::from_secs(10);
 #[derive(Default)]
 pub struct Turns {
     demand: Demand,
-    /// The teams that have launched since the last look, each with whether that was only on broken or drained agents.
-    launchers: BTreeMap<usize, bool>,
+    /// The launches of each team since the last look.
+    launches: BTreeMap<usize, Vec<CommandLaunch>>,
     looks: VecDeque<Look>,
+}
+
+struct CommandLaunch {
+    agent: AgentId,
+    /// Whether that agent is broken or drained.
+    is_troubled: bool,
 }
 
 struct Look {
     cpus: Vec<f64>,
     peaks: Vec<f64>,
-    launchers: BTreeMap<usize, bool>,
+    launches: BTreeMap<usize, Vec<CommandLaunch>>,
+    /// The agents that each team's claims don't accept.
+    refused: Vec<BTreeSet<AgentId>>,
     /// The teams with a connected batch that wants more.
     waiting: BTreeSet<usize>,
 }
@@ -43,13 +53,24 @@ impl Turns {
     fn judge(&self, team: usize, other: usize, truth: &Truth) -> Option<String> {
         let weights = &truth.plan.weights;
         let around = self.looks.iter().skip(LOOKS_BEFORE - LOOKS_AROUND);
-        let of_other = around.map(|look| look.peaks[other]).fold(0.0, f64::max);
-        let cpus = self.looks[LOOKS_BEFORE].cpus[team];
+        let of_other = around
+            .clone()
+            .map(|look| look.peaks[other])
+            .fold(0.0, f64::max);
+        let look = &self.looks[LOOKS_BEFORE];
+        let (refused, contested): (Vec<_>, Vec<_>) =
+            look.launches[&team].iter().partition(|launch| {
+                (around.clone()).any(|near| near.refused[other].contains(&launch.agent))
+            });
+        let cpus = look.cpus[team] - refused.len() as f64;
         // Neither the launch itself counts, nor the command that it may be ahead.
         let is_unfair = (cpus - 2.0) / weights[team] > of_other / weights[other];
         let limits = [
             (truth.had_fault_within(AFTERMATH), Limit::Outage),
-            (self.looks[LOOKS_BEFORE].launchers[&team], Limit::NoRoom),
+            (
+                contested.iter().all(|launch| launch.is_troubled),
+                Limit::NoRoom,
+            ),
         ];
         truth.violates("turns", is_unfair, &limits).then(|| {
             format!("team {team} got {cpus} CPUs while team {other} waited with {of_other:.2}, by the weights {weights:?}")
@@ -63,17 +84,19 @@ impl Rule for Turns {
     }
 
     fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
-        if let Event::Fact(Fact::RivalSent(task, agent, _)) = event {
-            self.demand.note(task);
-            let agent = &truth.agents[*truth.agent_ids.get(agent)?];
+        self.demand.note(event, truth.now);
+        if let Event::Fact(Fact::RivalSent(task, id, _)) = event {
+            let agent = &truth.agents[*truth.agent_ids.get(id)?];
             let broken = Some(agent.broken_until).filter(|until| !until.is_zero());
-            let is_avoided = broken
+            let is_troubled = broken
                 .max(agent.drained)
                 .is_some_and(|time| truth.now < time + AFTERMATH);
-            *self
-                .launchers
-                .entry(team_of(task, &truth.plan)?)
-                .or_insert(true) &= is_avoided;
+            let launch = CommandLaunch {
+                agent: id.clone(),
+                is_troubled,
+            };
+            let team = team_of(task, &truth.plan)?;
+            self.launches.entry(team).or_default().push(launch);
         }
         None
     }
@@ -87,14 +110,17 @@ impl Rule for Turns {
         self.looks.push_back(Look {
             cpus: truth.rivals.cpus.clone(),
             peaks: truth.rivals.peaks.clone(),
-            launchers: std::mem::take(&mut self.launchers),
+            launches: std::mem::take(&mut self.launches),
+            refused: (teams.clone())
+                .map(|team| self.demand.refused_agents(team, truth))
+                .collect(),
             waiting: teams.clone().filter(waits).collect(),
         });
         if self.looks.len() <= LOOKS_BEFORE + LOOKS_AROUND {
             return None;
         }
         let has_waited = |team: &usize| self.looks.iter().all(|look| look.waiting.contains(team));
-        let verdict = self.looks[LOOKS_BEFORE].launchers.keys().find_map(|team| {
+        let verdict = self.looks[LOOKS_BEFORE].launches.keys().find_map(|team| {
             let mut others = teams
                 .clone()
                 .filter(|other| other != team)
