@@ -261,7 +261,7 @@ mod tests {
     fn mistakes_are_explained() {
         for (given, words) in [
             ("mem:2GB", "mem:2048"),
-            (r#"[{"name": "cpus"},]"#, "syntax error"),
+            (r#"[{"name": "cpus"},]"#, "line 1 column 19"),
         ] {
             let error = check(given).unwrap_err();
             assert!(error.contains(words), "{error}");

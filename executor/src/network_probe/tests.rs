@@ -271,7 +271,7 @@ fn paths_are_sent_as_by_curl() {
         ("/..", "/"),
         ("//a//b", "//a//b"),
         ("/a?b/../c#d", "/a?b/../c"),
-        ("/größe", "/gr%c3%b6%c3%9fe"),
+        ("/größe", "/gr%C3%B6%C3%9Fe"),
         ("/%zz/[1-2]{a}\"<>\\|", "/%zz/[1-2]{a}\"<>\\|"),
     ] {
         let expected = format!("GET {sent} HTTP/1.1, Host: {}", server.address);

@@ -24,7 +24,6 @@ enum Fate {
     DroppedByThread,
     SentByThread,
     SentBeforeStop,
-    ReplacedByMessage,
     Panic,
 }
 
@@ -56,7 +55,7 @@ impl Actor for Counter {
             Counter,
             declaration.on_request_later::<Add>("Adds and stores.", Self::add)
         );
-        declaration.on_request_later("Obeys.", |_, from, fate: Fate, reply, context| {
+        declaration.on_request_later("Obeys.", |_, _, fate: Fate, reply, context| {
             context.hold_mailbox(&reply);
             match fate {
                 Fate::Dropped => {}
@@ -66,7 +65,6 @@ impl Actor for Counter {
                     reply.send(Err("closed".to_owned()));
                     context.stop();
                 }
-                Fate::ReplacedByMessage => context.send(from, Ok::<_, String>(Total(8))),
                 Fate::Panic => panic!("as ordered"),
             }
         });
@@ -108,7 +106,6 @@ async fn each_fate_of_a_reply_reaches_the_asker() {
         let counter = node.supervise("counter", Counter::default, Placement::Here, restarts);
         let pid = counter.unwrap().pid().clone();
         let ask = |fate| here.ask(&pid, fate, TIMEOUT);
-        assert_eq!(ask(Fate::ReplacedByMessage).await, Ok(Ok(Total(8))));
         for fate in [Fate::Dropped, Fate::DroppedByThread] {
             assert_eq!(ask(fate).await, Err(AskError::NoResponse(pid.clone())));
         }

@@ -13,7 +13,6 @@ use runtime_core::text_file::TextFile;
 use serde_json::Value;
 use thiserror::Error;
 
-use self::events::Leniency;
 use crate::{Finding, hints};
 
 /// Maximum size of a document.
@@ -71,7 +70,7 @@ impl Document {
         let text = decode(bytes)?;
         let parsed = match text.trim_start().starts_with(['{', '[', '/']) {
             true => json::parse(&text).map_err(advise_on_json),
-            false => events::parse(&text, Leniency::ClosingBrackets, yaml::build),
+            false => yaml::parse(&text),
         };
         parsed.or_else(|cause| match hints::foreign::of_text(&text) {
             Some(advice) => error(1, advice),

@@ -6,10 +6,14 @@ mod full_mailboxes;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use chacha20::ChaCha20Rng;
+use ed25519_compact::{KeyPair, Seed};
+use rand::{Rng as _, SeedableRng as _};
 use runtime::{
     Actor, AskError, Codec, Context, Declaration, ExitReason, Handle, Limits, Message, Node,
     NodeConfig, Pid, Placement, Refusal, Refused, Request, World,
 };
+use runtime_core::libprocess::Proof;
 use runtime_core::libprocess::{self, Handshake, SWITCHED};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -151,9 +155,29 @@ fn encode<M: Message>(from: &Pid, to: &Pid, message: M) -> Vec<u8> {
     encoded
 }
 
+/// Returns the handshake of a node without a port, with the proof of its key.
+fn signed_handshake(dialled: SocketAddr) -> Handshake {
+    let keys = KeyPair::from_seed(Seed::new([7; 32]));
+    let mut hash = [0; 16];
+    ChaCha20Rng::from_seed(*keys.pk).fill_bytes(&mut hash);
+    let key = 0x5349_474e << 96 | u128::from_le_bytes(hash) >> 32;
+    let mut handshake = Handshake::new(1, 1, Some(key));
+    handshake.proof = Some(Proof {
+        dialled,
+        public_key: *keys.pk,
+        signature: *keys.sk.sign(format!("libprocess-two-way {dialled}"), None),
+    });
+    handshake
+}
+
 /// Opens a two-way connection by hand.
-async fn open(to: SocketAddr, mut first: Vec<u8>, key: Option<u128>) -> TcpStream {
-    Handshake::new(1, 1, key).add_to(&mut first);
+async fn open(to: SocketAddr, mut first: Vec<u8>, has_port: bool) -> TcpStream {
+    let handshake = if has_port {
+        Handshake::new(1, 1, None)
+    } else {
+        signed_handshake(to)
+    };
+    handshake.add_to(&mut first);
     let mut socket = TcpStream::connect(to).await.unwrap();
     socket.write_all(&first).await.unwrap();
     let mut response = vec![0; SWITCHED.len()];
@@ -218,10 +242,10 @@ async fn a_peer_that_claims_another_address_gets_none_of_its_messages() {
     let with_port = Office::start(|_| ()).await;
     let mut without_port = Office::on(Node::offline(World::Real));
     without_port.is_greeted_by(&there.pid, "first").await;
-    for (mut victim, key) in [(with_port, None), (without_port, Some(7))] {
+    for (mut victim, has_port) in [(with_port, true), (without_port, false)] {
         let greet = Greet(victim.pid.clone(), "secret".to_owned());
         let first = encode(&victim.pid, &there.pid, greet);
-        let mut impostor = open(there.pid.address, first, key).await;
+        let mut impostor = open(there.pid.address, first, has_port).await;
         assert_eq!(victim.next().await, Seen::Text("secret".to_owned()));
         impostor.shutdown().await.unwrap();
         let mut received = Vec::new();
@@ -356,7 +380,7 @@ async fn an_asker_that_never_reads_costs_bounded_memory() {
         let from = Pid::new(id.as_str(), ([0, 0, 0, 0], 0).into());
         encode(&from, &there.pid, Fetch(MEGABYTE))
     };
-    let _asker = open(there.pid.address, (0..50).flat_map(ask).collect(), Some(7)).await;
+    let _asker = open(there.pid.address, (0..50).flat_map(ask).collect(), false).await;
     let dropped = || there.metric("messages_dropped_peer_full");
     while there.metric("messages_sent") + dropped() < 50.0 {
         yield_now().await;

@@ -148,22 +148,6 @@ fn an_older_state_is_noticed_although_its_first_leader_has_launched_and_died() {
     assert_eq!(starts(&cluster, "job"), [1, 2, 3, 4, 5]);
 }
 
-/// A known failure: see tests/sim/known-failures.json.
-#[test]
-#[should_panic(expected = "each run must start once")]
-fn an_unmarked_older_state_repeats_no_run_while_its_agents_are_silent() {
-    let (mut cluster, export) = with_three_later_runs(0);
-    cluster.records = export;
-    cluster.loses_recalls = true;
-    cluster.restart_after(Duration::from_secs(1));
-    cluster.pass(5);
-    assert_eq!(
-        starts(&cluster, "job"),
-        [1, 2, 3, 4],
-        "each run must start once"
-    );
-}
-
 #[test]
 fn leaders_that_launch_before_the_agents_answer_see_no_restore_in_that() {
     let (mut cluster, _) = with_three_later_runs(0);

@@ -72,3 +72,16 @@ fn yaml_that_the_standard_forbids_is_refused_with_its_line() {
         assert!(error.line >= 2, "{error:?}");
     }
 }
+
+#[test]
+fn documents_share_their_anchors_and_keep_their_lines() {
+    let text = "---\na: &size 1\nb: |\n  text\n--- # next\n\nc: *size\n---\n";
+    let document = Document::parse(text.as_bytes()).unwrap();
+    assert_eq!(
+        document.value,
+        json!([{"a": "1", "b": "text\n"}, {"c": "1"}])
+    );
+    assert_eq!(document.line("(1)/c"), Some(7));
+    let error = Document::parse(format!("{text}d: *other").as_bytes()).unwrap_err();
+    assert_eq!(error.line, 9);
+}

@@ -6,13 +6,48 @@ use std::ops::Range;
 use saphyr_parser::{Event, ScalarStyle};
 use serde_json::{Map, Value};
 
-use super::events::{Events, MAX_DEPTH};
+use super::events::{self, Events, Leniency, MAX_DEPTH};
 use super::{Document, Lines, OBJECT_BYTES, Size, SyntaxError, VALUE_BYTES, error};
 use crate::Finding;
 use crate::field::MAX_FINDINGS;
 use crate::hints::syntax;
 
-pub(super) fn build(text: &str, events: Events<'_, '_>) -> Result<Document, SyntaxError> {
+/// Parses a text whose documents may share their anchors.
+pub(super) fn parse(text: &str) -> Result<Document, SyntaxError> {
+    let parse = |text: &str| events::parse(text, Leniency::ClosingBrackets, build);
+    parse(text).or_else(|first| match as_list(text).map(|list| parse(&list)) {
+        Some(Ok(document)) => Ok(document),
+        Some(Err(later)) if later.line > first.line => Err(later),
+        _ => Err(first),
+    })
+}
+
+/// Writes several documents as the items of one, with the same lines. The parser forgets anchors between documents.
+fn as_list(text: &str) -> Option<String> {
+    let (mut list, mut items, mut is_between) = (String::new(), 0, true);
+    for line in text.lines() {
+        let is_blank = |text: &str| {
+            text.trim_start()
+                .chars()
+                .next()
+                .is_none_or(|first| first == '#')
+        };
+        let prefix = if line.strip_prefix("---").is_some_and(is_blank) {
+            is_between = true;
+            "#"
+        } else if is_between && !is_blank(line) {
+            is_between = false;
+            items += 1;
+            "- "
+        } else {
+            "  "
+        };
+        list.extend([prefix, line, "\n"]);
+    }
+    (items > 1 && text.contains('&')).then_some(list)
+}
+
+fn build(text: &str, events: Events<'_, '_>) -> Result<Document, SyntaxError> {
     let continued = (1..).zip(text.lines());
     let continued = continued.filter(|it| it.1.trim_end().ends_with('\\'));
     let mut yaml = Yaml {

@@ -52,12 +52,12 @@ command: serve $PORT0 ${HOME} $${{ kept }}
 }
 
 #[test]
-fn a_file_without_variables_stays_as_it_is() {
-    let text = "service: web\ncommand: echo '${{ a }} $${{'";
+fn only_a_service_file_always_has_variables() {
+    assert!(expand("service: web\ncommand: echo '${{ a }}'", &[]).is_err());
+    let text = "id: web\ncmd: echo '${{ a }} $${{'";
     let expanded = expand(text, &[]).unwrap();
     assert_eq!(expanded.definitions[0].1, parse(text));
-    assert_eq!(expanded.warnings[0].path, "/command");
-    assert!(expand("service: web\nimage: app:${{ tag }}", &[]).is_err());
+    assert_eq!(expanded.warnings[0].path, "/cmd");
     assert!(expand(text, &[("b", "")]).is_err());
 }
 
@@ -104,7 +104,7 @@ fn a_file_without_instances_keeps_the_count_and_the_rollout_that_suits_it() {
 }
 
 #[test]
-fn after_finds_the_nearest_name_unless_an_earlier_release_found_another() {
+fn after_finds_the_nearest_name() {
     let settings = scheduler_with(&[
         "service: cache\ncommand: a",
         "service: shop/cache\ncommand: a",
@@ -117,10 +117,9 @@ fn after_finds_the_nearest_name_unless_an_earlier_release_found_another() {
     );
     let found = settings.read(&file).unwrap();
     let web = found.workloads[2].spec.service().unwrap();
-    assert_eq!(json!(web.dependencies), json!(["shop/db", "cache"]));
+    assert_eq!(json!(web.dependencies), json!(["shop/db", "shop/cache"]));
     assert_eq!(json!(web.jobs), json!(["shop/migrate", "migrate"]));
-    assert_eq!(found.warnings.len(), 1);
-    assert!(found.warnings[0].message.contains("write 'shop/cache'"));
+    assert_eq!(found.warnings, []);
     let parents = Trigger::Parents(vec!["shop/load".parse().unwrap()]);
     assert_eq!(found.workloads[3].spec.job().unwrap().trigger, parents);
 }

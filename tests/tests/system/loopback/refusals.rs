@@ -60,7 +60,7 @@ fn scheduler_calls_are_refused_as_in_apache_mesos() {
             vec![JSON],
             "{nope",
             400,
-            "Failed to parse body into JSON: expected ident at line 1 column 2",
+            "Failed to parse body into JSON: key must be a string at line 1 column 2",
         ),
         (
             "POST",
@@ -233,7 +233,7 @@ fn the_agents_operator_api_has_its_own_error_texts() {
             vec![JSON],
             b"{nope",
             400,
-            "Failed to parse body into JSON: expected ident at line 1 column 2".into(),
+            "Failed to parse body into JSON: key must be a string at line 1 column 2".into(),
         ),
         (
             vec![protobuf],

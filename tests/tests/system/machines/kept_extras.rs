@@ -1,5 +1,5 @@
 //! The work of a [kept cluster](super::kept_cluster) besides [`kept_work`], from release 1.14 on: a run that was due at a restore, an interrupted
-//! move, an image's own volume, a job without a digest, a further network, and the teams' limits.
+//! move, an image's own volume, a further network, and the teams' limits.
 
 use serde_json::json;
 use tests::images::TestImage;
@@ -34,32 +34,34 @@ exec 3< <(exec mesos volumes move lab/notes 10.0.0.$((7 - host)) 2>&1)
 sed /^Stopping/q <&3
 kill -KILL $!"#;
 
-/// Deploys a service and a job with the image `scratch-pad`. Their agent has its layer already, which keeps a fixture small.
+/// Deploys a service and a job with the image `notepad`. Their agent has its layer already, which keeps a fixture small.
 const DEPLOY_IMAGE: &str = r#"
 host=$(mesos ps --state=running | grep lab/ledger/db@ | grep -Po '10\.0\.0\.\d')
 mesos deploy - <<END
 service: lab/site/cache
-image: scratch-pad
-command: [httpd, -f, -p, '8080', -h, /tmp]
+image: notepad
+command: [httpd, -f, -p, '8080', -h, /pad]
 kill_grace: 1s
 private_network: true
 networks: [ledger]
 constraints: [hostname IS $host]
 ---
 job: lab/report
-image: scratch-pad
-command: date > /tmp/report
+image: notepad
+command: date
 constraints: [hostname IS $host]
 END
-mesos exec lab/site/cache -- sh -c 'echo cached > /tmp/page'
+mesos exec lab/site/cache -- sh -c 'echo cached > /pad/page'
 mesos trigger lab/report"#;
 
-/// Adds an image with `VOLUME /tmp` to those of [`kept_work::provide_image`].
+/// Adds images with a `VOLUME` to those of [`kept_work::provide_image`]. Only release 1.14 has made a volume of `/tmp`.
 pub(crate) fn provide_images(machines: &Machines) {
     kept_work::provide_image(machines);
-    let image = TestImage::busybox().config(json!({"Volumes": {"/tmp": {}}}));
-    for number in 1..=AGENT {
-        image.save(&machines[number].path("/srv/images"), "scratch-pad");
+    for (name, path) in [("scratch-pad", "/tmp"), ("notepad", "/pad")] {
+        let image = TestImage::busybox().config(json!({"Volumes": {path: {}}}));
+        for number in 1..=AGENT {
+            image.save(&machines[number].path("/srv/images"), name);
+        }
     }
 }
 
@@ -96,7 +98,7 @@ fn restore_with_due_run(machines: &Machines) {
     }
     laptop.wait_until("mesos status shop/nightly | grep 'waits since'");
     laptop.run(r#"echo '{"job": "shop/nightly", "command": "date", "schedule": "R//P1D"}' | mesos deploy -"#);
-    check_nightly(laptop, "succeeded");
+    laptop.wait_until("mesos status shop/nightly | grep succeeded");
     kept_cluster::check(machines);
 }
 
@@ -119,18 +121,25 @@ pub(crate) fn check(machines: &Machines) {
     check_records(laptop);
 }
 
-/// Checks the result of the run that was due at the restore. Release 1.14 has skipped it.
-pub(crate) fn check_nightly(administrator: &Machine, result: &str) {
-    administrator.wait_until(&format!("mesos status shop/nightly | grep '{result}'"));
-}
+/// Checks the records that only the cluster of release 1.14 has.
+pub(crate) const RECORDS_OF_1_14: &[&str] = &[
+    "mesos status shop/nightly | grep 'was skipped'",
+    "mesos status lab/site/cache | grep -E '^tmp +lab/site/cache@'",
+    "[[ $(mesos status lab/report) = *succeeded* && $(mesos status lab/report) != *sha256:* ]]",
+];
+
+/// Checks the same records as [`create`] makes them now.
+pub(crate) const RECORDS: &[&str] = &[
+    "mesos status shop/nightly | grep succeeded",
+    "mesos status lab/site/cache | grep -E '^pad +lab/site/cache@'",
+    "mesos status lab/report | grep succeeded",
+];
 
 /// Checks what a backup has, too.
 pub(crate) fn check_records(administrator: &Machine) {
     for command in [
-        "mesos status lab/site/cache | grep -E '^tmp +lab/site/cache@'",
         "mesos status lab/site/cache | grep 'lab/ledger as site-cache'",
         "mesos status lab/site/cache | grep sha256:",
-        "[[ $(mesos status lab/report) = *succeeded* && $(mesos status lab/report) != *sha256:* ]]",
         // Only the batches that the scheduler hosts expire.
         "mesos status lab/finished | grep ^Expires",
         "mesos teams | grep -E '^lab .* of 3000 MB +2 of 2 '",

@@ -13,7 +13,7 @@ const DEPLOY: &str = r#"
 echo uploaded | tee pages/edited > pages/untouched
 host=$(mesos ps --state=running | grep lab/ledger/db@ | grep -Po '10\.0\.0\.\d')
 cat > wiki.yaml <<END
-service: wiki
+service: docs/wiki
 image: busybox
 command: [sleep, '3000000']
 kill_grace: 1s
@@ -22,7 +22,7 @@ files: [{from: pages, path: /pages, keep: true}]
 constraints: [hostname IS $host]
 END
 mesos deploy wiki.yaml
-mesos exec wiki -- sh -c 'echo edited > /pages/edited'"#;
+mesos exec docs/wiki -- sh -c 'echo edited > /pages/edited'"#;
 
 /// Adds the service to a cluster that has [`kept_work`](super::kept_work).
 pub(crate) fn create(machines: &Machines) {
@@ -32,7 +32,7 @@ pub(crate) fn create(machines: &Machines) {
 /// Checks that the volume still tells the file that its program has changed from the one that it hasn't.
 pub(crate) fn check(machines: &Machines) {
     let laptop = &machines[LAPTOP];
-    let read = "mesos exec wiki -- cat /pages/edited /pages/untouched 2> /dev/null";
+    let read = "mesos exec docs/wiki -- cat /pages/edited /pages/untouched 2> /dev/null";
     assert_eq!(laptop.wait_until(read), "edited\nuploaded");
     let change = format!(
         "{IN_FOLDER}; echo later | tee pages/edited > pages/untouched; mesos deploy wiki.yaml"

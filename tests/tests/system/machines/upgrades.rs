@@ -49,7 +49,7 @@ pub(crate) fn under_load(machines: &Machines, work: impl FnOnce()) {
 fn a_cluster_of_3eb35a79_opens_with_all_its_work() {
     open_with_extras(
         &repository().join("tests/releases/3eb35a79/cluster"),
-        "succeeded",
+        kept_extras::RECORDS,
         kept_files::check,
     );
 }
@@ -63,20 +63,24 @@ fn a_local_cluster_of_3eb35a79_opens() {
 }
 
 /// Boots a saved cluster that has [`kept_work`] and [`kept_extras`], uses all of that, and restores its backup.
-/// `nightly` is the result of its daily job, and `check_more` checks what only later releases have saved.
-pub(crate) fn open_with_extras(fixture: &Path, nightly: &str, check_more: fn(&Machines)) {
+/// The commands in `records` and `check_more` check what only this release has saved.
+pub(crate) fn open_with_extras(fixture: &Path, records: &[&str], check_more: fn(&Machines)) {
     let mut machines = machines(LAPTOP);
     kept_extras::provide_images(&machines);
     kept_cluster::restore(&mut machines, fixture);
     kept_cluster::check(&machines);
     kept_work::check(&machines);
     kept_extras::check(&machines);
-    kept_extras::check_nightly(&machines[LAPTOP], nightly);
+    records
+        .iter()
+        .for_each(|command| _ = machines[LAPTOP].wait_until(command));
     check_more(&machines);
     kept_work::finish_batch(&machines);
     kept_work::use_up(&mut machines);
     kept_extras::check_records(&machines[1]);
-    kept_extras::check_nightly(&machines[1], nightly);
+    records
+        .iter()
+        .for_each(|command| _ = machines[1].wait_until(command));
 }
 
 pub(crate) fn assert_is_upgraded(laptop: &Machine) {

@@ -103,7 +103,7 @@ fn a_saved_cluster_of_the_last_release_opens() {
     saved[1].run("rm backup.tar.gz; mesos backup --output=backup.tar.gz");
     kept_cluster::save(&saved, &folder);
     drop(saved);
-    open_with_extras(&folder, "succeeded", kept_files::check);
+    open_with_extras(&folder, kept_extras::RECORDS, kept_files::check);
 }
 
 /// Leaves the files that a fixture of that release needs.

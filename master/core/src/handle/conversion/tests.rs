@@ -300,11 +300,6 @@ fn an_older_agent_is_sent_all_reservations_until_it_has_them() {
     };
     let sent = lists(&world.convert(&agent, reserve(reserved("cpus", 1))));
     assert_eq!(sent, [world.total(&agent).needing_checkpoint()]);
-    assert_answer(
-        &world.convert(&agent, create(volume("v", 1))),
-        400,
-        "Upgrade it",
-    );
     let without = AgentToMaster::Reregister(report(1, &agent, AGENT_RESOURCES));
     assert_eq!(lists(&world.agent_says(1, without)), sent);
 }

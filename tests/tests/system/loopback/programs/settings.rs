@@ -200,7 +200,7 @@ fn run_keeps_the_arguments_after_two_dashes() {
     mesos(&["run", "--name=kept", "--", "printf", "[%s]", "a b", "$HOME"]);
     assert!(mesos(&["logs", "kept-1"]).contains("[a b][$HOME]"));
     mesos(&["run", "--name=shell", "printf", "[%s]", "a b"]);
-    assert!(mesos(&["logs", "shell-1"]).contains("[a][b]"));
+    assert!(mesos(&["logs", "shell-1"]).contains("[a b]"));
     assert!(mesos(&["run", "--", "true && echo $((6 * 7))"]).contains("\n42"));
     assert!(mesos(&["run", "--commands=/dev/null"]).contains("the file has no command"));
 }

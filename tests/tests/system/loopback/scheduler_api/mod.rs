@@ -15,7 +15,6 @@ mod imports;
 mod mistakes;
 mod names;
 mod old_output;
-mod old_proxy;
 mod order;
 mod ordered_output;
 pub(crate) mod pages;

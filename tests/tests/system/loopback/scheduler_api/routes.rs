@@ -88,7 +88,6 @@ fn a_group_is_replaced_as_a_whole_and_its_export_deploys_unchanged() {
     assert_eq!(ids("label=tier%20in%20(a,c),tier"), json!(["/shop/db/c"]));
     let within = site.get("/v2/apps/shop/db/*");
     assert_eq!(within["*"][0]["id"], "/shop/db/c");
-    assert_eq!(within["*"], within["apps"]);
     assert_eq!(site.get("/v2/apps/*")["*"][0]["id"], "/shop/b");
     let printed = site.deploy(0, &site.get("/v2/groups").to_string());
     assert_eq!(

@@ -6,13 +6,13 @@ use tests::machines::Machine;
 use crate::loopback::packages::repository;
 use crate::machines::kept_cluster::{self, AGENT, LAPTOP};
 use crate::machines::upgrades::{assert_is_upgraded, open_with_extras, under_load};
-use crate::machines::{assert_harmless, kept_work, machines};
+use crate::machines::{assert_harmless, kept_extras, kept_work, machines};
 
 #[test]
 fn a_cluster_of_06381fb8_opens_with_all_its_work() {
     open_with_extras(
         &repository().join("tests/releases/06381fb8/cluster"),
-        "was skipped",
+        kept_extras::RECORDS_OF_1_14,
         |_| (),
     );
 }
