@@ -45,6 +45,7 @@ pub(crate) fn instead_of(command: &str) -> Option<String> {
         "port-forward" | "port" | "expose" => {
             "`mesos addresses NAME` lists a service's ports, and `ports: [{publish: 8000}]` in its file opens one."
         }
+        "reserve" | "unreserve" => "`mesos reservations add` and `remove` change reservations.",
         "stats" => "`mesos top` shows the use of resources.",
         "version" => "`mesos --version` prints the version.",
         "whoami" | "logout" => {

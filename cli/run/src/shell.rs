@@ -101,12 +101,12 @@ pub(crate) fn unquoted(script: &str) -> String {
 /// Refuses a script in which a no-break space joins a program's name to the next word. Looks only at the lines before
 /// the first here-document or open quote, since later ones may be data.
 pub(crate) fn check_spaces(script: &str) -> Result<(), String> {
-    for line in script.lines() {
+    for (number, line) in (1..).zip(script.lines()) {
         let word = line.split_ascii_whitespace().next().unwrap_or_default();
         let name = word.split(['"', '\'', '#', '=']).next().unwrap_or_default();
         if name.contains('\u{a0}') {
             return Err(format!(
-                "{name:?} has a no-break space: type that space again"
+                "line {number} of the command has a no-break space in {name:?}: type that space again"
             ));
         }
         if line.contains("<<") || line.matches(['"', '\'']).count() % 2 == 1 {

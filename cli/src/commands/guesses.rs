@@ -92,7 +92,11 @@ pub(super) fn translate(
             return Err("`--json` prints JSON.");
         }
         ["services" | "jobs", ref flags @ ..]
-            if flags.iter().any(|flag| flag.starts_with("--state")) =>
+            if flags.iter().any(|flag| {
+                ["--state", "--services", "--jobs"]
+                    .iter()
+                    .any(|former| flag.starts_with(former))
+            }) =>
         {
             return Err(
                 "The scheduler runs services and jobs now. `mesos state convert FILE` turns a --state into a file for `mesos deploy`.",

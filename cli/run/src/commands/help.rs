@@ -9,6 +9,8 @@ Runs one command or thousands on the cluster, and waits until they have ended.
 
 Usage: mesos run [FLAGS] 'SHELL COMMAND'
   or:  mesos run [FLAGS] [--] PROGRAM [ARGUMENT...]
+
+Write the -- if an argument begins with two hyphens.
 ";
 
 /// The titles of the groups, and the names of their flags.
@@ -48,7 +50,7 @@ The exit status is 0 if all commands have finished, and 2 if one has not.
 const SUBMIT_HEAD: &str = "\
 Hands a script to the cluster, and prints its ID. The script is copied, and runs as a detached batch.
 
-Usage: mesos submit [FLAGS] SCRIPT [ARGUMENT...]
+Usage: mesos submit [FLAGS] [--] SCRIPT [ARGUMENT...]
 
 With --array, it runs once for each number, which it finds in $MESOS_COMMAND_INPUT.
 

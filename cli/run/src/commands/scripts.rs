@@ -6,12 +6,13 @@ use scheduler_batch::template::INPUT_VARIABLE;
 use crate::shell;
 
 /// Syntax of bash that dash, the `/bin/sh` of Debian and Ubuntu, misreads without failing, and the result there.
-const BASH_ONLY: [(&str, &str); 3] = [
+const BASH_ONLY: [(&str, &str); 4] = [
     (
         "&>",
         "starts the program in the background, and the command ends without it",
     ),
     ("[[ ", "is always false"),
+    ("(( ", "calculates nothing"),
     ("source ", "reads nothing"),
 ];
 
@@ -31,7 +32,8 @@ pub(super) fn check_command(command: &str, settings: &Settings) -> Result<(), St
     check_slurm_number(command, settings)?;
     let syntax = shell::unquoted(command);
     if settings.shell.is_none() {
-        check_bash_syntax(&syntax)?;
+        // The text of a here-document is data.
+        check_bash_syntax(syntax.split("<<").next().unwrap_or_default())?;
     }
     if syntax
         .trim_end()
@@ -71,16 +73,15 @@ fn check_bash_syntax(syntax: &str) -> Result<(), String> {
             .filter_map(|(start, _)| syntax.get(..start));
         befores.any(|before| words == "&>" || begins_command(before))
     };
-    let is_range = |rest: &str| {
-        rest.split_once("..")
-            .is_some_and(|(start, _)| start.parse::<u32>().is_ok())
+    let is_list = |rest: &str| {
+        let inner = rest.split_once('}').map_or("", |(inner, _)| inner);
+        (inner.contains(',') || inner.contains("..")) && !inner.contains([' ', '\n', ':'])
     };
-    let range = (syntax.split('{').skip(1).any(is_range)).then_some(("{1..3}", "stays as it is"));
-    match BASH_ONLY
-        .into_iter()
-        .find(|(words, _)| has(words))
-        .or(range)
-    {
+    let mut braces = syntax.split("${").flat_map(|part| part.split('{').skip(1));
+    let list = braces
+        .any(is_list)
+        .then_some(("{a,b} or {1..3}", "stays as it is"));
+    match BASH_ONLY.into_iter().find(|(words, _)| has(words)).or(list) {
         Some((words, result)) => Err(format!(
             "Commands run in /bin/sh. On Debian and Ubuntu, '{}' there {result}. Give --shell=bash, or --shell=sh if that is meant",
             words.trim()
@@ -162,6 +163,8 @@ mod tests {
             "if [[ -e a ]]; then b; fi",
             "cd a && source b; c",
             "echo {1..3}",
+            "mkdir -p out/{a,b}",
+            "if (( 4 > 3 )); then a; fi",
         ] {
             let refusal = check_command(command, &Settings::default()).unwrap_err();
             assert!(refusal.contains("--shell=bash"), "{command}");
@@ -176,6 +179,8 @@ mod tests {
             "bash -c 'work &> log'",
             "a > log 2>&1 && b",
             "cp source target",
+            "cat <<E\nsource a\nE",
+            "echo ${A:-a,b} $(( 1 + 2 )) {}",
             r"echo \&",
             "a & wait # &",
         ] {

@@ -29,6 +29,23 @@ pub(super) fn command(flags: &Flags, stored: Option<&str>) -> Result<String, Str
     }
 }
 
+/// Refuses a `--` after the program, which the parser of flags has removed from the program's arguments.
+pub(crate) fn check_dashes(
+    flags: &Flags,
+    mut command_line: impl Iterator<Item = String>,
+) -> Result<(), String> {
+    match flags.rest().first() {
+        Some(program)
+            if !flags.is_rest_verbatim() && command_line.any(|word| word.trim() == "--") =>
+        {
+            Err(format!(
+                "The -- may be meant for Mesos or for {program}. Write -- before {program}, which then gets all further words as they are"
+            ))
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Refuses a first word that was meant as a flag. No shell would run it.
 fn check_first_word(words: &[String]) -> Result<(), String> {
     let Some(first) = words.first().filter(|word| word.starts_with('-')) else {
@@ -74,11 +91,19 @@ fn check_arguments(words: &[String]) -> Result<(), String> {
     else {
         return Ok(());
     };
+    let keep_syntax = |(index, word): (usize, &String)| {
+        if (index == 0 && is_no_program) || is_shell_syntax(word) {
+            word.clone()
+        } else {
+            shell::argument(word).to_string()
+        }
+    };
+    let for_shell: Vec<String> = words.iter().enumerate().map(keep_syntax).collect();
     Err(format!(
         "'{word}' may be meant for a shell, or as it is. Give the command in one of these ways:\n  \
          for a shell:  {}\n  \
          as it is:     -- {}",
-        shell::quote(&[words.join(" ")]),
+        shell::quote(&[for_shell.join(" ")]),
         shell::quote(words)
     ))
 }
@@ -162,6 +187,13 @@ mod tests {
                 "{words:?}"
             );
         }
+    }
+
+    #[test]
+    fn the_spelling_for_a_shell_keeps_each_argument_whole() {
+        let refusal = read(&["echo", "a b", ">", "my file"], None).unwrap_err();
+        let command = shell::quote(&["echo 'a b' > 'my file'".to_owned()]);
+        assert!(refusal.contains(&command), "{refusal}");
     }
 
     #[test]

@@ -62,14 +62,17 @@ fn a_file_in_utf_16_reads_like_one_in_utf_8() {
 }
 
 #[test]
-fn yaml_that_the_standard_forbids_is_refused_with_its_line() {
-    for text in [
-        "command: [echo, >, file]",
-        "command: [\"echo\na\"]",
-        "command: echo \x1b[1m",
+fn yaml_that_the_standard_forbids_is_refused_with_its_cause() {
+    for (text, cause) in [
+        ("command: [echo, >, file]", "'>'"),
+        ("command: \"echo\na\"", "not indented"),
+        ("command: echo \x1b[1m", "control character"),
     ] {
         let error = Document::parse(format!("job: a\n{text}").as_bytes()).unwrap_err();
-        assert!(error.line >= 2, "{error:?}");
+        assert!(
+            error.line == 2 && error.message.contains(cause),
+            "{error:?}"
+        );
     }
 }
 

@@ -84,7 +84,9 @@ fn reworded(cause: &str) -> String {
     } else if has(&["anchor"]) {
         "a value that starts with '*' or '&' needs quotes, unless an anchor above has that name"
     } else if has(&["unexpected character"]) {
-        "a value that starts with '@', '%' or '`' needs quotes"
+        "a value that starts with '@', '%', '`', '>' or '|' needs quotes"
+    } else if has(&["unprintable"]) {
+        "it has a control character: remove it, or write an escape such as \"\\e\""
     } else if has(&["tab"]) {
         "YAML allows no tab here: use spaces"
     } else {
@@ -152,7 +154,9 @@ impl<'a> Line<'a> {
                 return Some(format!("{reason}: write it twice, or use single quotes"));
             }
             '"' | '\'' if value.matches(first).count() == 1 => {
-                return Some(format!("the quote {first} is not closed"));
+                return Some(format!(
+                    "the quote {first} is not closed, or the next line is not indented"
+                ));
             }
             '"' | '\'' if value.ends_with(first) && cause.contains("trailing") => {
                 return Some(format!("the second {first} ends the value. {USE_BLOCK}"));

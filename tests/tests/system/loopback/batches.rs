@@ -335,6 +335,7 @@ fn the_habits_of_bash_and_gnu_parallel_work_or_are_reported() {
         (&["run", "true &> log"], "--shell=bash"),
         (&["run", "echo", "a", "--name=b"], "write -- before echo"),
         (&["run", "echo", "a", "|", "cat"], "'echo a | cat'"),
+        (&["run", "rm", "--", "-r", "out"], "Write -- before rm"),
         (&["run", "--cpu=1", "true"], "did you mean --cpus?"),
         (&["run", "--mem=much", "true"], "a size such as 2GB"),
         (
