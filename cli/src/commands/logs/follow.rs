@@ -21,6 +21,9 @@ use crate::scheduler::launches::Launch;
 /// Minimum time between two requests for the master's tasks.
 const LIST_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Maximum of that time. A request is also slow if it has waited for a new leader, and new tasks follow just then.
+const MAX_LIST_INTERVAL: Duration = Duration::from_secs(15);
+
 /// Ratio of that time to the duration of the request, which is long in a large cluster.
 const LIST_INTERVAL_FACTOR: u32 = 10;
 
@@ -91,7 +94,8 @@ pub(super) async fn follow(
             Ok(tasks) => {
                 selected.update(&tasks);
                 outage = Outage::default();
-                interval = LIST_INTERVAL.max(asked.elapsed() * LIST_INTERVAL_FACTOR);
+                interval = (asked.elapsed() * LIST_INTERVAL_FACTOR)
+                    .clamp(LIST_INTERVAL, MAX_LIST_INTERVAL);
             }
             Err(error) => outage.tolerate(error.into())?,
         }
