@@ -47,7 +47,7 @@ impl From<Resources> for Needs {
 }
 
 impl Needs {
-    /// Returns the resources, as [`Room::take`] needs them.
+    /// Returns the resources, as [`Room::take`](super::Room::take) needs them.
     pub fn resources(&self) -> &Resources {
         &self.0
     }

@@ -126,6 +126,7 @@ impl<'n, S: Transport> Connection<'n, S> {
     }
 
     /// Returns the socket, and the bytes that were read from it after the last message.
+    #[cfg(feature = "http")]
     pub(crate) fn into_parts(self) -> (S, BytesMut) {
         (self.socket, self.buffer)
     }

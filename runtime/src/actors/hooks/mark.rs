@@ -60,6 +60,7 @@ pub(crate) fn within<T>(mark: Option<Mark>, work: impl FnOnce() -> T) -> T {
 }
 
 /// Changes the mark for the rest of the event that this thread handles.
+#[cfg(feature = "http")]
 pub(crate) fn replace(mark: Mark) {
     CURRENT.set(Some(mark));
 }

@@ -23,6 +23,7 @@ pub(crate) trait Recorder: Sampler {
 }
 
 /// An event that an actor has handled.
+#[allow(dead_code, reason = "only attachments read it, and they are optional")]
 pub(crate) struct Handling<'a> {
     /// The actor.
     pub actor: &'a Pid,
