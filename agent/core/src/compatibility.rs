@@ -153,7 +153,7 @@ fn compare(former: &v1::AgentInfo, config: &Config, policy: ReconfigurationPolic
     // Tasks must not keep a machine from being renamed.
     for name in names
         .into_iter()
-        .filter(|it| **it != extensions::machine_names::ATTRIBUTE)
+        .filter(|name| **name != extensions::machine_names::ATTRIBUTE)
     {
         let (former, new) = (former.get(name), new.get(name));
         let is_new = may_grow && former.is_none();

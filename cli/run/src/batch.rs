@@ -52,7 +52,7 @@ pub(crate) async fn run(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
         let info = &mut common.settings.scheduler.framework_info;
         info.role = Some(teams::role(team));
         info.user = teams::user(team);
-        base.user = (flags.get::<Option<String>>("user")?).filter(|it| *it != info.user);
+        base.user = (flags.get::<Option<String>>("user")?).filter(|user| *user != info.user);
         common.settings.role = Role::parse(&teams::role(team))?;
     }
     let scheduler = Scheduler::new(&cluster);

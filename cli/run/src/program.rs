@@ -89,7 +89,8 @@ pub(crate) async fn run(
         true => Destinations::default(),
         false => Destinations::open(flags, is_resumed)?,
     };
-    let (mut needs, mut commands) = (None, 0);
+    let mut needs = None;
+    let mut commands = 0;
     let update = |plan: &mut Commands| {
         if !is_teardown {
             plan.configure(base);
@@ -191,7 +192,8 @@ async fn report(
         Some((mut live, task)) => live.finish(task, cluster).await,
         None => false,
     };
-    let (text, succeeded) = (state.plan.table(), state.plan.succeeded());
+    let text = state.plan.table();
+    let succeeded = state.plan.succeeded();
     let is_bare = state.plan.terminal.shows_only_output;
     let _ = match (is_bare, succeeded) {
         (false, _) => io::stdout().write_all(text.as_bytes()),

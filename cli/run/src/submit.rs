@@ -302,10 +302,10 @@ mod tests {
             .chain(IGNORED_FLAGS)
             .chain([effective]);
         let known: Vec<_> = lists.flat_map(|it| it.split(' ')).collect();
-        assert!(known.iter().all(|it| PROGRAM.takes(&format!("--{it}"))));
+        assert!(known.iter().all(|name| PROGRAM.takes(&format!("--{name}"))));
         assert_eq!(
             known.len(),
-            PROGRAM.flags.iter().map(|it| it.len()).sum::<usize>()
+            PROGRAM.flags.iter().map(|group| group.len()).sum::<usize>()
         );
     }
 

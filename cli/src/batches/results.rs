@@ -14,7 +14,7 @@ impl Batch {
     /// Returns the tasks of its commands that the master knows, the active ones first.
     pub(crate) async fn tasks(&self, cluster: &Cluster) -> Result<Vec<Task>, Box<dyn Error>> {
         let tasks = cluster.tasks().await?;
-        let own = all_tasks(&tasks).filter(|it| it.framework_id.value == self.framework_id());
+        let own = all_tasks(&tasks).filter(|task| task.framework_id.value == self.framework_id());
         Ok(own.cloned().collect())
     }
 

@@ -144,7 +144,7 @@ async fn explain(cluster: &Cluster, missing: &[MissingAgent]) -> Result<String, 
         let all = tasks.tasks.iter().chain(&tasks.unreachable_tasks);
         let own = all.filter(|it| it.agent_id.value == agent.id.as_str());
         let names: Vec<_> = own
-            .map(|it| extensions::task_names::shown(it).into_owned())
+            .map(|task| extensions::task_names::shown(task).into_owned())
             .collect();
         if !names.is_empty() {
             write!(text, " Its tasks: {}", some_of(&names))?;

@@ -208,7 +208,7 @@ impl Watch {
             tasks.retain(|task| task.agent_id.value == id && find::is_active(task));
             let names: Vec<_> = tasks
                 .iter()
-                .map(|it| extensions::task_names::shown(it).into_owned())
+                .map(|task| extensions::task_names::shown(task).into_owned())
                 .collect();
             let line = format!("Tasks left: {}", some_of(&names));
             if !names.is_empty() && line != self.line {

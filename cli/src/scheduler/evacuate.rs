@@ -139,13 +139,13 @@ impl Evacuate {
                 }
                 Err(error) => {
                     let own = tasks_of(scheduler.choice());
-                    let is_run = |it: &Task| {
-                        extensions::task_names::TaskName::of(it).is_some_and(|it| it.is_job)
+                    let is_run = |task: &Task| {
+                        extensions::task_names::TaskName::of(task).is_some_and(|name| name.is_job)
                     };
                     let bound = own.iter().filter(|it| has_volume(it) && !is_run(it));
                     tasks
                         .bound
-                        .extend(bound.map(|it| extensions::task_names::shown(it).into_owned()));
+                        .extend(bound.map(|task| extensions::task_names::shown(task).into_owned()));
                     // It may be failing over, and is waited for.
                     if !own.is_empty() || (scheduler.is_named_by_url() && !present.is_empty()) {
                         if matches!(error, SchedulerError::Refused { status: 403, .. }) {

@@ -152,7 +152,12 @@ impl Node {
                 &drops,
             ),
             bodies: Bodies::new(&limits, &parts.metrics),
-            marker: Marker::new(parts.recorder.clone().map(|it| it as Arc<dyn Sampler>)),
+            marker: Marker::new(
+                parts
+                    .recorder
+                    .clone()
+                    .map(|recorder| recorder as Arc<dyn Sampler>),
+            ),
             slow_handlers: Registry::counter(&parts.metrics, "runtime/slow_handlers"),
             requests_forgotten: Registry::counter(
                 &parts.metrics,

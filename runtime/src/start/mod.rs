@@ -35,7 +35,8 @@ impl Node {
     ///
     /// If the address can't be listened on, or connections can't be encrypted as the environment asks for.
     pub async fn start(config: NodeConfig) -> Result<Self, NodeError> {
-        let (listen, threads) = (config.listen, config.http_threads);
+        let listen = config.listen;
+        let threads = config.http_threads;
         let listen_error = |source| NodeError::Listen {
             address: listen,
             source,

@@ -68,9 +68,10 @@ impl Document {
     /// Returns the first syntax error, or the place at which the values take too much memory.
     pub fn parse(bytes: &[u8]) -> Result<Self, SyntaxError> {
         let text = decode(bytes)?;
-        let parsed = match text.trim_start().starts_with(['{', '[', '/']) {
-            true => json::parse(&text).map_err(advise_on_json),
-            false => yaml::parse(&text),
+        let parsed = if text.trim_start().starts_with(['{', '[', '/']) {
+            json::parse(&text).map_err(advise_on_json)
+        } else {
+            yaml::parse(&text)
         };
         parsed.or_else(|cause| match hints::foreign::of_text(&text) {
             Some(advice) => error(1, advice),

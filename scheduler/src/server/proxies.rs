@@ -144,7 +144,8 @@ impl Link {
             .with_min_delay(FIRST_RETRY)
             .with_max_delay(LAST_RETRY)
             .without_max_times();
-        let (mut delays, started) = (backoff.build(), Instant::now());
+        let mut delays = backoff.build();
+        let started = Instant::now();
         loop {
             if let Err(error) = self.stream().await
                 && (self.report.as_ref())

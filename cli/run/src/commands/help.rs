@@ -86,7 +86,8 @@ mod tests {
 
     #[test]
     fn each_flag_is_in_one_group() {
-        let (program, count) = (PROGRAM, |it: &&[_]| it.len());
+        let program = PROGRAM;
+        let count = |group: &&[_]| group.len();
         let rows = text(&program)
             .lines()
             .filter(|it| it.starts_with("  --"))

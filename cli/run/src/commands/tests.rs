@@ -52,7 +52,7 @@ impl Batch {
         };
         state.plan.inherit(&state.tasks);
         state.plan.configure(Settings::default());
-        apply(&mut state.plan, &flags).map_err(|it| it.to_string())?;
+        apply(&mut state.plan, &flags).map_err(|error| error.to_string())?;
         let now = Duration::from_secs(1000);
         Ok(Self { state, now })
     }

@@ -13,7 +13,8 @@ const DEFINITION_ENDINGS: [&str; 3] = [".yaml", ".yml", ".json"];
 /// Returns the shell command that runs the words. `stored` is the first command of a `--state`.
 pub(super) fn command(flags: &Flags, stored: Option<&str>) -> Result<String, String> {
     let words = flags.rest();
-    let (joined, quoted) = (words.join(" "), shell::quote(words));
+    let joined = words.join(" ");
+    let quoted = shell::quote(words);
     // A batch goes on as it has begun, whichever release has read its words.
     if let Some(stored) = stored.filter(|stored| *stored == joined || *stored == quoted) {
         return Ok(stored.to_owned());

@@ -132,7 +132,8 @@ impl Framework {
             && self.state.tasks.is_empty()
             && self.reported_waiting.insert(run.name.clone())
         {
-            let (task, needs) = (&run.name, run.needs.text());
+            let task = &run.name;
+            let needs = run.needs.text();
             let why = self.why_command();
             warn!("'{task}' waits for an offer of {needs}. See `{why}`");
         }

@@ -165,7 +165,8 @@ mod tests {
     fn work(commands: usize) -> (usize, usize) {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("state");
-        let (mut state, now) = (State::default(), Duration::ZERO);
+        let mut state = State::default();
+        let now = Duration::ZERO;
         let texts = vec!["true".to_owned(); commands];
         state.plan.set(texts, Needs::default(), 1).unwrap();
         state.save(&mut FileStore::open(&path).unwrap()).unwrap();

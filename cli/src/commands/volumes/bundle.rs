@@ -78,7 +78,7 @@ impl Bundle {
             )
         };
         let path = &folder.join(LIST_FILE);
-        let bytes = fs::read(path).map_err(|it| failed(path, &it))?;
+        let bytes = fs::read(path).map_err(|error| failed(path, &error))?;
         let value: serde_json::Value = serde_json::from_str(&daemon::text_file::decode(&bytes))
             .map_err(|it| failed(path, &it))?;
         let format = value

@@ -124,7 +124,8 @@ async fn await_end(
     batch: &mut Hosted<'_>,
     command: Option<usize>,
 ) -> Result<State, Box<dyn Error>> {
-    let (mut backoff, mut outage) = (poll_delays(), Outage::default());
+    let mut backoff = poll_delays();
+    let mut outage = Outage::default();
     let mut note_due = Some(Instant::now() + WAIT_NOTE_DELAY);
     loop {
         match current_state(batch, command).await {

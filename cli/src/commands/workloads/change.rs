@@ -217,7 +217,7 @@ impl Remove {
         if let Ok(Selection::Group(_)) | Err(SchedulerError::Refused { status: 404, .. }) = selected
         {
             in_group = hosted::list(scheduler).await?;
-            in_group.retain(|it| it.name.is_within(name));
+            in_group.retain(|workload| workload.name.is_within(name));
         }
         if selected.is_err() {
             if !in_group.is_empty() {

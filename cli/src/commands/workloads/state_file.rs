@@ -111,7 +111,8 @@ fn write_service(
     writeln!(text, "---\nservice: {}", json!(name))?;
     let mut running = service;
     if let Some(rollout) = rollout.filter(|rollout| rollout.is_reverted) {
-        let (command, resources) = (json!(service.command), service.resources.text());
+        let command = json!(service.command);
+        let resources = service.resources.text();
         writeln!(text, "# A change to {command} with {resources} has failed.")?;
         running = &rollout.former;
     }
@@ -127,7 +128,8 @@ fn write_job(
 ) -> Result<(), Box<dyn Error>> {
     writeln!(text, "---\njob: {}", json!(name))?;
     if let Some(progress) = progress {
-        let (successes, losses) = (progress.successes, progress.losses);
+        let successes = progress.successes;
+        let losses = progress.losses;
         let last = json!(progress.last);
         writeln!(
             text,

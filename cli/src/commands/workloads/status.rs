@@ -250,7 +250,7 @@ impl Show {
         if !self.json {
             return print_text(&BatchView::full(&batch, &failures).to_string());
         }
-        let failed: Vec<_> = failures.iter().map(|it| &it.name).collect();
+        let failed: Vec<_> = failures.iter().map(|failure| &failure.name).collect();
         let json = serde_json::json!({
             "name": batch.name, "is_over": batch.is_over(), "progress": batch.progress(), "failed": failed,
         });

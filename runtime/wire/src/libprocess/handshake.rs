@@ -59,7 +59,8 @@ impl Handshake {
             line += &format!(", key={key:x}");
         }
         if let Some(proof) = &self.proof {
-            let (public, signature) = (hex::encode(proof.public_key), hex::encode(proof.signature));
+            let public = hex::encode(proof.public_key);
+            let signature = hex::encode(proof.signature);
             let dialled = proof.dialled;
             line += &format!(", dialled={dialled}, public={public}, signature={signature}");
         }

@@ -131,7 +131,9 @@ impl Agents {
     /// Returns whether an agent is known to lack our extensions.
     pub(super) fn lacks_extensions(&self, id: &str) -> bool {
         let agent = self.listed.as_ref().and_then(|it| it.get(id));
-        agent.is_some_and(|it| it.address.is_some() && !extensions::is_supported_by(&it.release))
+        agent.is_some_and(|agent| {
+            agent.address.is_some() && !extensions::is_supported_by(&agent.release)
+        })
     }
 
     /// Returns whether the master has listed its agents, and all of them have returned to it.
@@ -194,7 +196,7 @@ impl Agents {
         let mut former = std::mem::take(&mut self.holdings);
         for (id, agent) in listed
             .iter()
-            .filter(|it| extensions::is_supported_by(&it.1.release))
+            .filter(|(_, agent)| extensions::is_supported_by(&agent.release))
         {
             let Some(address) = agent.address else {
                 continue;

@@ -34,7 +34,8 @@ impl Agent {
 
     /// Returns the words for its lack of the extensions, with the remedy.
     pub(crate) fn too_old(&self) -> String {
-        let (host, since) = (&self.host, extensions::FIRST_RELEASE);
+        let host = &self.host;
+        let since = extensions::FIRST_RELEASE;
         let release = self.release.as_deref().unwrap_or("an unknown release");
         format!("the agent on {host} has {release}: upgrade it to Mesos {since} or later")
     }

@@ -24,7 +24,9 @@ pub(super) fn parse(text: &str) -> Result<Document, SyntaxError> {
 
 /// Writes several documents as the items of one, with the same lines. The parser forgets anchors between documents.
 fn as_list(text: &str) -> Option<String> {
-    let (mut list, mut items, mut is_between) = (String::new(), 0, true);
+    let mut list = String::new();
+    let mut items = 0;
+    let mut is_between = true;
     for line in text.lines() {
         let is_blank = |text: &str| {
             text.trim_start()

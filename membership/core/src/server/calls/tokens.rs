@@ -118,7 +118,7 @@ impl Handler<'_> {
         let mut tokens = change_of(&roster.tokens, &token.ticket.id(), Some(listed), now);
         tokens
             .values_mut()
-            .for_each(|it| it.revision = roster.revision);
+            .for_each(|change| change.revision = roster.revision);
         self.commit(Roster {
             tokens,
             ..Roster::default()

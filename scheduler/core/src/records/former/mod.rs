@@ -116,7 +116,7 @@ fn migrate_given_up(state: &mut State, records: &Records) -> Result<(), RecordEr
         let time = state.launched;
         state
             .given_up
-            .extend(former.given_up.into_iter().map(|it| (it, time)));
+            .extend(former.given_up.into_iter().map(|entry| (entry, time)));
     }
     Ok(())
 }
@@ -130,7 +130,7 @@ pub(super) fn add_stage(workload: &mut Workload, records: &Records) -> Result<()
         let deployment: Deployment = parse(key, value)?;
         let mut steps = deployment.steps.iter().enumerate();
         let own = steps.find_map(|(index, step)| {
-            let action = step.iter().find(|it| it.name == workload.name)?;
+            let action = step.iter().find(|action| action.name == workload.name)?;
             Some((index, action.before))
         });
         workload.stage = match own {
@@ -145,6 +145,6 @@ pub(super) fn add_stage(workload: &mut Workload, records: &Records) -> Result<()
     let mut ranked = Vec::from_iter(workload.volume_holders());
     ranked.sort_by_key(|instance| instance.created);
     let surplus = ranked.iter().skip(workload.count() as usize);
-    workload.spares = surplus.rev().map(|it| it.id.clone()).collect();
+    workload.spares = surplus.rev().map(|instance| instance.id.clone()).collect();
     Ok(())
 }

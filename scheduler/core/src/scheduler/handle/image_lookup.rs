@@ -88,7 +88,7 @@ impl<'a> Lookup<'a> {
     fn find(&mut self, gate: ImageGate, turn: &mut Turn<'_, '_>) -> Finding {
         let unresolved = |reason: String| Finding::Unresolved(Some(reason));
         let (capable, old): (Vec<_>, Vec<_>) =
-            (self.candidates().into_iter()).partition(|it| it.has_extensions() == Some(true));
+            (self.candidates().into_iter()).partition(|agent| agent.has_extensions() == Some(true));
         // An agent that has just joined has no known release.
         let old = (old.iter()).find(|it| it.release.is_some() || capable.is_empty());
         match (self.agents.list_state(), old) {

@@ -8,7 +8,8 @@ use crate::loopback::earlier_releases::actors::{EXIT, RESPONSE, Talk};
 #[test]
 fn a_request_gets_its_response_whatever_the_askers_address() {
     let network = Network::create(2);
-    let (talk, asker) = (Talk::compile(), &network.hosts[0]);
+    let talk = Talk::compile();
+    let asker = &network.hosts[0];
     let (_server, pid) = talk.serve(&network.hosts[1]);
     let ask = |address: &str| talk.start(asker, &[address, &pid]).wait_for_line(RESPONSE);
     // Hosts have no route for IPv6, so the pids of the second have `::1`.
