@@ -47,8 +47,50 @@ enum Shallow {
     InQuotes(usize, usize),
 }
 
-/// Parses a text.
-pub(super) fn parse<T>(text: &str, leniency: Leniency, build: Build<T>) -> Result<T, SyntaxError> {
+/// Parses a text whose documents may share their anchors. `from_list` makes documents of the items of one list.
+pub(super) fn parse<T>(
+    text: &str,
+    leniency: Leniency,
+    build: Build<T>,
+    from_list: fn(T) -> T,
+) -> Result<T, SyntaxError> {
+    let parse = |text: &str| parse_leniently(text, leniency, build);
+    parse(text).or_else(|first| match as_list(text).map(|list| parse(&list)) {
+        Some(Ok(list)) => Ok(from_list(list)),
+        Some(Err(later)) if later.line > first.line => Err(later),
+        _ => Err(first),
+    })
+}
+
+/// Writes several documents as the items of one, with the same lines. The parser forgets anchors between documents.
+fn as_list(text: &str) -> Option<String> {
+    let mut list = String::new();
+    let mut items = 0;
+    let mut is_between = true;
+    for line in text.lines() {
+        let is_blank = |text: &str| {
+            text.trim_start()
+                .chars()
+                .next()
+                .is_none_or(|first| first == '#')
+        };
+        let prefix = if line.strip_prefix("---").is_some_and(is_blank) {
+            is_between = true;
+            "#"
+        } else if is_between && !is_blank(line) {
+            is_between = false;
+            items += 1;
+            "- "
+        } else {
+            "  "
+        };
+        list.extend([prefix, line, "\n"]);
+    }
+    (items > 1 && text.contains('&')).then_some(list)
+}
+
+/// Parses a text, and indents its shallow lines where that is allowed.
+fn parse_leniently<T>(text: &str, leniency: Leniency, build: Build<T>) -> Result<T, SyntaxError> {
     let (mut text, mut repeated, mut first_error) = (Cow::Borrowed(text), 0, None);
     loop {
         let shallow = Cell::new(None);

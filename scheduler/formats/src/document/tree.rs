@@ -40,7 +40,18 @@ pub enum Content {
 ///
 /// Returns the first syntax error, or the place at which the values become too many.
 pub fn parse(bytes: &[u8]) -> Result<Vec<Tree>, SyntaxError> {
-    events::parse(&decode(bytes)?, events::Leniency::AllLines, build)
+    events::parse(&decode(bytes)?, events::Leniency::AllLines, build, items)
+}
+
+/// Returns the items of the list that stands for a file's documents.
+fn items(lists: Vec<Tree>) -> Vec<Tree> {
+    lists
+        .into_iter()
+        .flat_map(|tree| match tree.content {
+            Content::List(items) => items,
+            _ => vec![tree],
+        })
+        .collect()
 }
 
 fn build(_: &str, events: Events<'_, '_>) -> Result<Vec<Tree>, SyntaxError> {
@@ -191,5 +202,16 @@ impl<'text> Builder<'_, 'text> {
             }
         }
         Ok(Content::Map(entries))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn documents_share_their_anchors() {
+        let shared = super::parse(b"a: &x\n  b\n---\nc: *x\n").unwrap();
+        let written_out = super::parse(b"a:\n  b\n---\nc: b\n").unwrap();
+        assert_eq!(shared.len(), 2);
+        assert_eq!(shared, written_out);
     }
 }

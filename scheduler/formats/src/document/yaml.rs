@@ -12,41 +12,9 @@ use crate::Finding;
 use crate::field::MAX_FINDINGS;
 use crate::hints::syntax;
 
-/// Parses a text whose documents may share their anchors.
+/// Parses a text. Several documents give a list.
 pub(super) fn parse(text: &str) -> Result<Document, SyntaxError> {
-    let parse = |text: &str| events::parse(text, Leniency::ClosingBrackets, build);
-    parse(text).or_else(|first| match as_list(text).map(|list| parse(&list)) {
-        Some(Ok(document)) => Ok(document),
-        Some(Err(later)) if later.line > first.line => Err(later),
-        _ => Err(first),
-    })
-}
-
-/// Writes several documents as the items of one, with the same lines. The parser forgets anchors between documents.
-fn as_list(text: &str) -> Option<String> {
-    let mut list = String::new();
-    let mut items = 0;
-    let mut is_between = true;
-    for line in text.lines() {
-        let is_blank = |text: &str| {
-            text.trim_start()
-                .chars()
-                .next()
-                .is_none_or(|first| first == '#')
-        };
-        let prefix = if line.strip_prefix("---").is_some_and(is_blank) {
-            is_between = true;
-            "#"
-        } else if is_between && !is_blank(line) {
-            is_between = false;
-            items += 1;
-            "- "
-        } else {
-            "  "
-        };
-        list.extend([prefix, line, "\n"]);
-    }
-    (items > 1 && text.contains('&')).then_some(list)
+    events::parse(text, Leniency::ClosingBrackets, build, |list| list)
 }
 
 fn build(text: &str, events: Events<'_, '_>) -> Result<Document, SyntaxError> {
