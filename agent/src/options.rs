@@ -179,6 +179,7 @@ impl Options {
         let launcher_dir = launcher_dir(flags)?;
         let given_ip = flags
             .get::<Option<String>>("ip")?
+            .filter(|ip| ip != "auto")
             .or_else(|| variable("LIBPROCESS_IP"));
         let mut core = core(flags, &common.address, &launcher_dir, given_ip, machine)?;
         let gpus = isolators.gpus.count();
@@ -506,7 +507,9 @@ mod tests {
         let Loaded::Run(flags) = loaded else {
             panic!("help was not asked for")
         };
-        Options::read(&flags, |_| None, &MACHINE).map_err(|error| error.to_string())
+        // With it, the tests need no network.
+        let variable = |name: &str| (name == "LIBPROCESS_IP").then(|| "127.0.0.1".to_owned());
+        Options::read(&flags, variable, &MACHINE).map_err(|error| error.to_string())
     }
 
     fn with(more: &[&str]) -> Result<Options, String> {
