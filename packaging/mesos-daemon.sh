@@ -10,12 +10,15 @@ case ${1:-} in
   mesos-scheduler) names=scheduler ;;
   *) echo "usage: mesos-daemon.sh (mesos-master|mesos-agent|mesos-scheduler) [FLAG...]" >&2; exit 2 ;;
 esac
-set -a
 for name in $names; do
   file=$prefix/etc/mesos/mesos-$name-env.sh
-  [ ! -f "$file" ] || . "$file"
+  [ -f "$file" ] || continue
+  # After a syntax error, bash would go on without the remaining settings, which may turn authentication on.
+  mistake=$(LC_ALL=C sh -n "$file" 2>&1) && [ -z "$mistake" ] || { echo "$mistake" >&2; exit 1; }
+  set -a
+  . "$file"
+  set +a
 done
-set +a
 daemon=$prefix/sbin/$1
 shift
 # The log is in --log_dir. What is left are errors that end the daemon.

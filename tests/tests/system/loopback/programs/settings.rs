@@ -86,10 +86,19 @@ fn old_names_in_variables_turn_authentication_on() {
 
 #[test]
 fn a_syntax_error_among_the_variables_stops_the_start() {
-    let text = "A=1\nB=\"2\nMESOS_AUTHENTICATE=true\n";
-    let refusal = EtcFolder::new(&[("etc/default/mesos", text)]).refusal("master");
-    let cause = "/etc/default/mesos: line 2: unexpected EOF";
-    assert!(refusal.contains(cause), "{refusal}");
+    for (line, cause) in [
+        ("B=\"2", "line 2: unexpected EOF"),
+        ("cat <<END", "here-document at line 2"),
+        ("[[ a b ]]", "line 2: conditional binary operator"),
+        ("B=${A B}", "line 2: ${A B}: bad substitution"),
+        ("B=`if`", "/etc/default/mesos has a syntax error"),
+        (". ROOT/broken", "/broken: line 1: unexpected EOF"),
+    ] {
+        let text = format!("A=1\n{line}\nMESOS_AUTHENTICATE=true\n");
+        let site = EtcFolder::new(&[("etc/default/mesos", &text), ("broken", "C='3\n")]);
+        let refusal = site.refusal("master");
+        assert!(refusal.contains(cause), "{refusal}");
+    }
 }
 
 #[test]
@@ -201,7 +210,7 @@ fn run_keeps_the_arguments_after_two_dashes() {
     assert!(mesos(&["logs", "kept-1"]).contains("[a b][$HOME]"));
     mesos(&["run", "--name=shell", "printf", "[%s]", "a b"]);
     assert!(mesos(&["logs", "shell-1"]).contains("[a b]"));
-    assert!(mesos(&["run", "--", "true && echo $((6 * 7))"]).contains("\n42"));
+    assert!(mesos(&["run", "--only-output", "--", "true && echo $((6 * 7))"]) == "42");
     assert!(mesos(&["run", "--commands=/dev/null"]).contains("the file has no command"));
 }
 
