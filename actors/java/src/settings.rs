@@ -72,8 +72,7 @@ fn parse(variables: impl Iterator<Item = (String, String)>) -> Result<Flags, Set
             .is_some_and(|name| flags.any(|flag| flag.name().eq_ignore_ascii_case(name)))
     };
     let variables = variables.filter(|(name, _)| is_read(name));
-    // The master connects back. If it is on this machine, it can do so on loopback.
-    match PROGRAM.load(["--ip=auto".to_owned()], variables)? {
+    match PROGRAM.load([], variables)? {
         Loaded::Run(flags) => Ok(flags),
         Loaded::Print(_) => Ok(Flags::default()),
     }
@@ -132,6 +131,6 @@ mod tests {
         assert_eq!(flags.get::<String>("transport").unwrap(), "http");
         assert_eq!(flags.get::<String>("logging_level").unwrap(), "WARNING");
         assert_eq!(flags.get::<u16>("port").unwrap(), 0);
-        assert_eq!(flags.get::<String>("ip").unwrap(), "auto");
+        assert!(!flags.is_given("ip"));
     }
 }

@@ -1,7 +1,10 @@
 //! The addresses that a daemon listens on and advertises.
+//!
+//! A daemon that was given no address stays on loopback, unless a setting shows that other machines take part.
 
 mod choice;
 mod identity;
+mod reach;
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -9,12 +12,13 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use self::identity::Identity;
+use self::reach::Reach;
 use crate::flags::{FlagError, Flags};
 use runtime::Node;
 use thiserror::Error;
-use tracing::warn;
+use tracing::{info, warn};
 
-/// Value of `--ip` for a daemon that listens on loopback if its cluster is on this machine.
+/// Value of `--ip` that gives no address. Unlike a missing flag, it ignores the default of earlier releases.
 const AUTO: &str = "auto";
 
 /// The flag with a command that prints the address.
@@ -49,7 +53,7 @@ pub enum AddressError {
         /// Its value.
         value: String,
     },
-    /// The cluster is elsewhere, and this machine has no address that others reach.
+    /// Other machines take part, and this machine has no address that others reach.
     #[error("no network leads to the cluster yet; if that is wrong, set --ip")]
     NoNetwork,
     /// A variable is not a boolean.
@@ -95,7 +99,25 @@ impl Address {
         };
         // Drivers have no work directory.
         let work_dir: Option<PathBuf> = flags.get("work_dir").unwrap_or_default();
-        let remote = cluster.filter(|it| !is_here(it));
+        let advertise_ip = match flags.get::<Option<String>>("advertise_ip")? {
+            Some(ip) => Some(parse_ip("--advertise_ip", &ip)?),
+            None => ip_variable("LIBPROCESS_ADVERTISE_IP", &variable)?,
+        };
+        let advertise_port = match flags.get::<Option<u16>>("advertise_port")? {
+            Some(port) => Some(port),
+            None => port_variable("LIBPROCESS_ADVERTISE_PORT", &variable)?,
+        };
+        let mut hostname: Option<String> = flags.get("hostname")?;
+        if hostname.take_if(|name| name.is_empty()).is_some() {
+            warn!("ignoring --hostname, which is empty");
+        }
+        if hostname
+            .iter()
+            .any(|name| name.contains(char::is_whitespace))
+        {
+            warn!("--hostname has a space, so others can't connect to that name");
+        }
+        let remote = cluster.filter(|cluster| !is_here(cluster));
         let identity = work_dir.as_deref().map(Identity::of);
         let has_moved = identity.as_ref().is_some_and(|identity| identity.has_moved);
         let apaches = has_moved.then(identity::apaches_address).flatten();
@@ -107,24 +129,29 @@ impl Address {
             }
             (None, None) => choice::default_route(),
         };
-        let stays_local = is_auto && remote.is_none() && !has_moved;
+        let reach = || {
+            let settings = reach::Settings {
+                flags,
+                is_auto,
+                advertise_ip,
+                hostname: hostname.as_deref(),
+            };
+            settings.reach(identity.as_ref())
+        };
+        // The network may not be up yet.
+        let on_network = |ip: IpAddr| {
+            (!ip.is_loopback())
+                .then_some(ip)
+                .ok_or(AddressError::NoNetwork)
+        };
         let listen_ip = match ip {
             Some(ip) => ip,
             None if has_moved => Ipv4Addr::UNSPECIFIED.into(),
-            None if stays_local => Ipv4Addr::LOCALHOST.into(),
-            None => own_ip(),
-        };
-        // The network may not be up yet.
-        if is_auto && !stays_local && ip.is_none() && listen_ip.is_loopback() {
-            return Err(AddressError::NoNetwork);
-        }
-        let advertise_ip = match flags.get::<Option<String>>("advertise_ip")? {
-            Some(ip) => Some(parse_ip("--advertise_ip", &ip)?),
-            None => ip_variable("LIBPROCESS_ADVERTISE_IP", &variable)?,
-        };
-        let advertise_port = match flags.get::<Option<u16>>("advertise_port")? {
-            Some(port) => Some(port),
-            None => port_variable("LIBPROCESS_ADVERTISE_PORT", &variable)?,
+            None if remote.is_some() => on_network(own_ip())?,
+            None => match reach() {
+                Reach::Loopback => Ipv4Addr::LOCALHOST.into(),
+                Reach::Network(ip) => on_network(ip)?,
+            },
         };
         let public_ip = match advertise_ip {
             Some(ip) => ip,
@@ -132,17 +159,10 @@ impl Address {
             None => listen_ip,
         };
         // This record lets a daemon that began alone take its route to the cluster when it joins one.
-        let chosen = chosen.or((stays_local && ip.is_none()).then_some(listen_ip));
+        let chosen = chosen.or((ip.is_none() && listen_ip.is_loopback()).then_some(listen_ip));
         let advertise =
             (advertise_ip.is_some() || advertise_port.is_some() || public_ip != listen_ip)
                 .then(|| SocketAddr::new(public_ip, advertise_port.unwrap_or(port)));
-        let mut hostname: Option<String> = flags.get("hostname")?;
-        if hostname.take_if(|name| name.is_empty()).is_some() {
-            warn!("ignoring --hostname, which is empty");
-        }
-        if hostname.iter().any(|it| it.contains(char::is_whitespace)) {
-            warn!("--hostname has a space, so others can't connect to that name");
-        }
         let hostname = match hostname {
             Some(hostname) => hostname,
             None if flags.get::<bool>("hostname_lookup")? => match &identity {
@@ -169,8 +189,7 @@ impl Address {
         let Some(work_dir) = work_dir else {
             return;
         };
-        let public = self.advertise.unwrap_or(self.listen).ip();
-        if let Err(error) = Identity::of(work_dir).record(public, &self.hostname, work_dir) {
+        if let Err(error) = Identity::of(work_dir).record(self, work_dir) {
             warn!(%error, "can't record the host name in --work_dir, so it may change; set --hostname");
         }
         if let Some(ip) = self.chosen
@@ -180,12 +199,17 @@ impl Address {
         }
     }
 
-    /// Returns whether anybody who reaches this daemon can run commands. Logs a warning if other machines can.
-    /// `asks_nobody` is whether it needs no credentials for that.
+    /// Returns whether anybody who reaches this daemon can run commands. Logs a warning if other machines can,
+    /// or how to admit them if they are shut out by default. `asks_nobody` is whether it needs no credentials for that.
     pub fn check_access(&self, asks_nobody: bool, node: &Node) -> bool {
         let is_open = asks_nobody && !node.requires_certificates();
         let gauge = node.metrics().gauge("daemon/open_to_all");
         gauge.set(f64::from(u8::from(is_open)));
+        if self.listen.ip().is_loopback() && self.chosen.is_some() {
+            info!(
+                "only this machine can reach this daemon; to admit others, set --ip to an address of this machine"
+            );
+        }
         if is_open && !self.listen.ip().is_loopback() {
             warn!(
                 "whoever reaches {} can run commands on this cluster's machines; see docs/operate/security.md",
@@ -382,9 +406,16 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_on_one_machine_can_be_on_loopback() {
-        let address = resolve(&["--ip=auto"], &[]).unwrap();
-        assert!(address.listen.ip().is_loopback());
+    fn a_cluster_on_one_machine_stays_on_loopback() {
+        for args in [
+            &[][..],
+            &["--ip=auto"],
+            &["--hostname=localhost"],
+            &["--advertise_ip=127.0.0.2"],
+        ] {
+            let address = resolve(args, &[]).unwrap();
+            assert!(address.listen.ip().is_loopback(), "{args:?}");
+        }
         let address = resolve(&["--ip=auto"], &[("LIBPROCESS_IP", "10.1.1.1")]).unwrap();
         assert_eq!(address.listen.ip().to_string(), "10.1.1.1");
     }

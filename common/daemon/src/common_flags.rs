@@ -28,8 +28,9 @@ pub const COMMON: &[Flag] = &[
     .default("true"),
     Flag::text(
         "ip",
-        "IP address to listen on. Defaults to the host's address: that of its route to --zk\n\
-         or --master at the daemon's first start. 'auto' selects 127.0.0.1 if --zk or --master names this host.",
+        "IP address to listen on. By default, and with 'auto', 127.0.0.1 unless another setting\n\
+         names a machine or an address, such as --master, --zk or --advertise_ip. See\n\
+         docs/apache/configuration.md.",
     ),
     Flag::text(
         "ip_discovery_command",

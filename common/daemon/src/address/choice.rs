@@ -18,7 +18,7 @@ const NO_STATE: [&str; 2] = ["lost+found", "scheduler"];
 /// Returns the address for a daemon whose cluster is at `hosts`, or loopback without a network.
 pub(super) fn choose<'a>(hosts: impl Iterator<Item = &'a str>, work_dir: Option<&Path>) -> IpAddr {
     let kept = work_dir.and_then(|folder| match recorded(folder) {
-        Some(ip) => Some(ip).filter(|ip| UdpSocket::bind((*ip, 0)).is_ok()),
+        Some(ip) => Some(ip).filter(|ip| is_own(*ip)),
         // Earlier releases kept no record, and took the default route.
         None => has_state(folder).then(default_route),
     });
@@ -49,6 +49,11 @@ pub(super) fn write(work_dir: &Path, name: &str, line: &str) -> io::Result<()> {
     fs::write(&new, format!("{line}\n"))?;
     fs::File::open(&new)?.sync_all()?;
     fs::rename(new, work_dir.join(name))
+}
+
+/// Returns whether this machine has an address.
+pub(super) fn is_own(ip: IpAddr) -> bool {
+    UdpSocket::bind((ip, 0)).is_ok()
 }
 
 fn recorded(work_dir: &Path) -> Option<IpAddr> {

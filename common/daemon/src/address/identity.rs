@@ -10,7 +10,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use super::choice;
+use super::{Address, choice};
 
 /// The file in the work directory. The number is the version of its format.
 const RECORD: &str = ".identity-1.json";
@@ -24,6 +24,19 @@ const OWN: [&str; 4] = [
     "replicated_log/registry.redb",
 ];
 
+/// The reach of a daemon of release 1.15 or earlier. Without `--ip`, those releases took the default route.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum EarlierReach {
+    /// No such daemon has used the work directory.
+    Absent,
+    /// This is the first start after the upgrade, so the settings still tell.
+    #[default]
+    Unrecorded,
+    Loopback,
+    Network,
+}
+
 /// The rules by which a daemon names itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Identity {
@@ -32,6 +45,8 @@ pub(super) struct Identity {
     /// Whether release 1.14 or an earlier one has used the work directory. Its agent is registered by that release's name.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     has_earlier_name: bool,
+    #[serde(default)]
+    pub(super) earlier_reach: EarlierReach,
     /// The first address with its name, for a start during an outage of DNS.
     first: Option<(IpAddr, String)>,
 }
@@ -49,17 +64,35 @@ impl Identity {
         Self {
             has_moved: is_apaches && is_first,
             has_earlier_name: !is_first,
+            earlier_reach: if OWN.iter().any(has) {
+                EarlierReach::Unrecorded
+            } else {
+                EarlierReach::Absent
+            },
             first: None,
         }
     }
 
-    /// Records a new identity.
-    pub(super) fn record(mut self, ip: IpAddr, name: &str, work_dir: &Path) -> io::Result<()> {
-        if self.first.is_some() {
-            return Ok(());
+    /// Records what the first start, or the first one after an upgrade, has decided.
+    pub(super) fn record(mut self, address: &Address, work_dir: &Path) -> io::Result<()> {
+        match self.earlier_reach {
+            EarlierReach::Unrecorded if address.listen.ip().is_loopback() => {
+                self.earlier_reach = EarlierReach::Loopback
+            }
+            EarlierReach::Unrecorded => self.earlier_reach = EarlierReach::Network,
+            _ if self.first.is_some() => return Ok(()),
+            _ => {}
         }
-        self.first = Some((ip, name.to_owned()));
+        let public = address.advertise.unwrap_or(address.listen).ip();
+        self.first
+            .get_or_insert_with(|| (public, address.hostname.clone()));
         choice::write(work_dir, RECORD, &serde_json::to_string(&self)?)
+    }
+
+    /// Returns the address of the first start, if the daemon had this name then.
+    pub(super) fn first_address(&self, name: &str) -> Option<IpAddr> {
+        let (ip, first_name) = self.first.as_ref()?;
+        (first_name == name).then_some(*ip)
     }
 
     /// Returns the name to which an address resolves, as Apache Mesos does.
@@ -99,7 +132,7 @@ fn system_name() -> String {
     name.trim().to_owned()
 }
 
-fn addresses_of(name: &str) -> impl Iterator<Item = IpAddr> + use<> {
+pub(super) fn addresses_of(name: &str) -> impl Iterator<Item = IpAddr> + use<> {
     let addresses = (name, 0).to_socket_addrs().into_iter().flatten();
     addresses.map(|address: SocketAddr| address.ip())
 }
@@ -131,9 +164,15 @@ mod tests {
                 (!identity.has_earlier_name).then_some(identity.has_moved)
             };
             assert_eq!(has_moved(), expected, "{entries:?}");
-            let ip = IpAddr::from([192, 0, 2, 1]);
+            let address = Address {
+                listen: ([192, 0, 2, 1], 5051).into(),
+                advertise: None,
+                hostname: "a".to_owned(),
+                require_peer_address_match: false,
+                chosen: None,
+            };
             Identity::of(folder.path())
-                .record(ip, "a", folder.path())
+                .record(&address, folder.path())
                 .unwrap();
             fs::create_dir_all(folder.path().join("registry_copy")).unwrap();
             assert_eq!(has_moved(), expected, "{entries:?}");
