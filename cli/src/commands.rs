@@ -7,6 +7,7 @@ mod batch_log;
 mod completions;
 mod doctor;
 mod drain;
+mod effect;
 mod exec;
 mod guesses;
 mod help;
@@ -58,6 +59,7 @@ use client::settings::Settings;
 
 use crate::output::{Format, hints, note, print, print_text};
 use crate::suggest::{did_you_mean, instead_of};
+use effect::Effect;
 use help::PROGRAMS;
 
 /// Exit status if a request failed or something was not found.
@@ -70,8 +72,9 @@ const USAGE_ERROR: u8 = 2;
 #[derive(Debug, Parser)]
 #[command(name = "mesos", version, after_help = AFTER_HELP)]
 struct Arguments {
-    /// The masters, as host:port,… or zk://host:port/path, or a cluster's name from `mesos login`. By
-    /// default MESOS_MASTER, the current cluster, the content of /etc/mesos/zk, or 127.0.0.1:5050.
+    /// The masters, as host:port,… or zk://host:port/path, a cluster's name from `mesos login`, or `local` for your
+    /// mesos-local. By default MESOS_MASTER, your mesos-local, the current cluster, /etc/mesos/zk, or 127.0.0.1:5050.
+    /// If you have both a mesos-local and another cluster, a change must name one.
     #[arg(long, global = true, display_order = 900)]
     master: Option<String>,
     #[command(subcommand)]
@@ -216,10 +219,26 @@ pub fn main() -> ExitCode {
     let matches = help::with_groups(mesos).get_matches_from(words);
     let Arguments { master, command } =
         Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+    let master = master.or_else(|| default_for(Effect::of(&matches)));
     execute(master, command).unwrap_or_else(|error| {
         note(&error.to_string());
         ExitCode::from(FAILURE)
     })
+}
+
+/// Returns the cluster for a command that changes nothing, if the user has several and has named none.
+fn default_for(effect: Effect) -> Option<String> {
+    if effect == Effect::Changes {
+        return None;
+    }
+    let cluster = Settings::load().ok()?.default_for_reading()?;
+    if effect == Effect::Reads {
+        note(&format!(
+            "Showing {cluster} (--master={}). You have several clusters.",
+            cluster.name
+        ));
+    }
+    Some(cluster.name)
 }
 
 fn execute(master: Option<String>, command: Command) -> Result<ExitCode, Box<dyn Error>> {
@@ -264,9 +283,8 @@ fn execute(master: Option<String>, command: Command) -> Result<ExitCode, Box<dyn
 /// Returns the masters to use. If the user has logged in to their cluster, selects its authority and login.
 fn select(given: Option<String>) -> Result<String, Box<dyn Error>> {
     let settings = Settings::load()?;
-    if let Some(master) = given
-        .as_ref()
-        .filter(|it| **it != settings.default_master())
+    if let Some(master) = &given
+        && given != settings.default_master()
     {
         hints::set_master(master);
     }
@@ -392,19 +410,20 @@ fn run_program(arguments: &[OsString], master: Option<String>) -> Result<(), Box
     };
     // A program that needs the settings reports their errors itself.
     let default = Settings::load()
-        .map(|it| it.default_master())
-        .unwrap_or_default();
-    // `mesos run` finds the default itself, and then knows that the user has named no master.
-    let needs_variable = name != "run" || master.is_some();
-    let master = master.unwrap_or_else(|| default.clone());
+        .ok()
+        .and_then(|settings| settings.default_master());
     // The hints of `mesos run` repeat the flag, but not the variable.
-    let has_flag = (arguments.iter()).any(|it| it.as_encoded_bytes().starts_with(b"--master"));
+    let has_flag = (arguments.iter()).any(|word| word.as_encoded_bytes().starts_with(b"--master"));
     let needs_flag = name == "run" && !has_flag && master != default;
+    let flag = master.as_ref().filter(|_| needs_flag);
+    let flag = flag.map(|master| format!("--master={master}"));
+    // `mesos run` finds the default itself, and then knows that the user has named no master.
+    let variable = master.or_else(|| default.filter(|_| name != "run"));
     let error = Process::new(&found)
         .args(is_submit.then_some("--script"))
-        .args(needs_flag.then(|| format!("--master={master}")))
+        .args(flag)
         .args(arguments)
-        .envs(needs_variable.then_some(("MESOS_MASTER", master)))
+        .envs(variable.map(|master| ("MESOS_MASTER", master)))
         .exec();
     let name = name.to_string_lossy();
     Err(match error.kind() {

@@ -4,7 +4,7 @@ use std::env;
 use std::ffi::OsStr;
 use std::io::{BufRead as _, BufReader, Read};
 use std::iter;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
 use std::sync::{Arc, Condvar, Mutex};
 use std::thread;
@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
+use tempfile::TempDir;
 
 use crate::once;
 
@@ -33,6 +34,8 @@ pub struct Process {
     child: Child,
     output: Arc<Output>,
     name: String,
+    /// Set for `mesos-local`.
+    _state_home: Option<TempDir>,
 }
 
 /// Returns the folder of this build's programs, such as `target/debug`.
@@ -100,6 +103,19 @@ pub fn wait_for_end(pid: i32) {
     assert_eq!(ended, Ok(1), "process {pid} did not end");
 }
 
+/// Gives `mesos-local` an `XDG_STATE_HOME` of its own, unless the test has chosen one. Otherwise the commands of all other
+/// tests would find that cluster.
+fn isolate_local_cluster(command: &mut Command) -> Option<TempDir> {
+    const VARIABLE: &str = "XDG_STATE_HOME";
+    let is_local = Path::new(command.get_program()).ends_with("mesos-local");
+    if !is_local || command.get_envs().any(|(name, _)| name == VARIABLE) {
+        return None;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    command.env(VARIABLE, folder.path());
+    Some(folder)
+}
+
 impl Process {
     /// Starts a program and collects its output.
     pub fn start(command: &mut Command) -> Self {
@@ -117,6 +133,7 @@ impl Process {
         let words = iter::once(command.get_program()).chain(command.get_args());
         let words: Vec<_> = words.map(OsStr::to_string_lossy).collect();
         let name = words.join(" ");
+        let state_home = isolate_local_cluster(command);
         let mut child = command
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -144,6 +161,7 @@ impl Process {
             child,
             output,
             name,
+            _state_home: state_home,
         }
     }
 

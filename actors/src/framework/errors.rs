@@ -45,7 +45,7 @@ pub enum ServeError {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum SettingsError {
-    /// The file of `mesos login`, or `MESOS_LOGIN`, is invalid.
+    /// The file of `mesos login`, or `MESOS_LOGIN`, is invalid, or the user must name one of several clusters.
     #[error(transparent)]
     File(#[from] client::settings::SettingsError),
     /// The login is invalid.

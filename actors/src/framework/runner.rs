@@ -123,14 +123,15 @@ impl Runner {
         }
     }
 
-    /// Creates options with the cluster and the login that the command `mesos` would use: from `mesos login`,
-    /// `MESOS_LOGIN`, `MESOS_MASTER`, `MESOS_PRINCIPAL` and `MESOS_SECRET`. `MESOS_ROLE` is the role of a framework
+    /// Creates options with the cluster and the login that the command `mesos` would use: from `mesos-local`,
+    /// `mesos login`, `MESOS_LOGIN`, `MESOS_MASTER`, `MESOS_PRINCIPAL` and `MESOS_SECRET`. `MESOS_ROLE` is the role of a framework
     /// that names none, and otherwise a team's member gets the role and the user of her team. Call it before the process
     /// creates a node, since it selects the process's encryption.
     ///
     /// # Errors
     ///
-    /// If the user's settings or variables are invalid.
+    /// If the user's settings or variables are invalid. Also if her `mesos-local` runs, she has another cluster, and no
+    /// variable names one.
     pub fn from_settings(mut framework_info: FrameworkInfo) -> Result<Self, SettingsError> {
         let master = Settings::load()?.select(None)?;
         if let Some(role) = std::env::var("MESOS_ROLE").ok().filter(|it| !it.is_empty()) {

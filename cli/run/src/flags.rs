@@ -28,7 +28,7 @@ pub(crate) const COMMON: &[Flag] = &[
     Flag::text(
         "master",
         "The master, as host:port, a comma-separated list of these, or\n\
-         zk://host:port/path. By default MESOS_MASTER, or 127.0.0.1:5050.",
+         zk://host:port/path. By default the cluster that `mesos` uses.",
     )
     .secret(Secret::Credentials),
     Flag::path(

@@ -51,7 +51,7 @@ const CLUSTER_FLAGS: &[Flag] = &[
         "A Mesos master, as host:port, a comma-separated list of these,\n\
          zk://host:port/path, or file:///path of a file with any of them. If\n\
          another master leads, that one is used. By default\n\
-         MESOS_MASTER, or 127.0.0.1:5050.",
+         the cluster that `mesos` uses.",
     )
     .secret(Secret::Credentials),
     Flag::text(

@@ -73,7 +73,7 @@ pub enum ClusterError {
 fn advice_on_the_way() -> Option<&'static str> {
     if settings::is_unconfigured() {
         return Some(
-            "You have no cluster yet. `mesos init` creates one on this machine, and `mesos login TOKEN` uses an existing one. For `mesos-local`, set MESOS_MASTER=127.0.0.1:5050. For any other, set --master or MESOS_MASTER.",
+            "You have no cluster yet. `mesos-local` runs one to try things, `mesos init` creates a lasting one on this machine, and `mesos login TOKEN` uses an existing one. For any other, set --master or MESOS_MASTER.",
         );
     }
     settings::selected().map(|_| "`mesos doctor` checks the servers. If you reach one only by another address, or only its port 5055, run `mesos login --via=ADDRESS`.")

@@ -10,6 +10,7 @@ pub mod cluster;
 pub mod detector;
 pub mod gateway;
 pub mod http_client;
+pub mod local_cluster;
 pub mod login;
 pub mod probe;
 pub mod scheduler;

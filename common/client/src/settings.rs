@@ -1,5 +1,6 @@
 //! The user's settings file, with the clusters to which `mesos login` has logged in.
 
+mod choice;
 mod variable;
 
 use std::collections::BTreeMap;
@@ -16,8 +17,10 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use zookeeper::detector::default_master;
 
+use self::choice::MachineCluster;
+pub use self::choice::{Candidate, ChoiceError, LOCAL};
 pub use self::variable::LOGIN_VARIABLE;
-use crate::gateway;
+use crate::{gateway, local_cluster};
 
 /// Version of the file's format.
 const VERSION: u32 = 1;
@@ -35,16 +38,26 @@ const NO_LOGIN: &str = "it has no login, and this machine's cluster needs one. R
 /// The cluster that this process has selected.
 static SELECTED: OnceLock<KnownCluster> = OnceLock::new();
 
-/// The masters of a machine on which nobody has named any: the one in the package's `/etc/mesos/zk`, and the last resort.
-const UNCONFIGURED_MASTERS: [&str; 2] = ["zk://localhost:2181/mesos", "127.0.0.1:5050"];
+/// The content of the package's `/etc/mesos/zk`.
+const PACKAGED_MASTER: &str = "zk://localhost:2181/mesos";
+/// The masters of a machine on which nobody has named any. The second is the last resort.
+const UNCONFIGURED_MASTERS: [&str; 2] = [PACKAGED_MASTER, "127.0.0.1:5050"];
 static IS_UNCONFIGURED: OnceLock<bool> = OnceLock::new();
 
-/// The reason why the settings file can't be used.
+/// The reason why no cluster can be selected.
 #[derive(Debug, Error)]
-#[error("cannot use '{}': {reason}", path.display())]
-pub struct SettingsError {
-    path: PathBuf,
-    reason: String,
+pub enum SettingsError {
+    /// The settings can't be read or written, or lack something.
+    #[error("cannot use '{}': {reason}", path.display())]
+    Unusable {
+        /// The settings file, or [`LOGIN_VARIABLE`].
+        path: PathBuf,
+        /// The fault, with any advice.
+        reason: String,
+    },
+    /// It is unclear which cluster is meant.
+    #[error(transparent)]
+    Choice(#[from] ChoiceError),
 }
 
 /// The content of the settings file.
@@ -191,12 +204,47 @@ impl Settings {
         })
     }
 
-    /// Returns the masters that commands use without `--master`.
-    pub fn default_master(&self) -> String {
+    /// Returns the clusters between which the user must choose for this `--master`. There are none unless a
+    /// `mesos-local` of hers is among them.
+    fn choices(&self, master: Option<&str>) -> Result<Vec<Candidate>, ChoiceError> {
+        let has_variable = self.current.as_deref() == Some(LOGIN_VARIABLE);
+        if master.map_or(has_variable, |master| master != LOCAL) {
+            return Ok(Vec::new());
+        }
+        let local = local_cluster::running();
+        match master {
+            Some(_) if local.is_empty() && !self.clusters.contains_key(LOCAL) => {
+                Err(ChoiceError::NoLocal)
+            }
+            Some(_) => Ok(self.called_local(&local)),
+            None if local.is_empty() => Ok(Vec::new()),
+            None => Ok(self.candidates(&local, MachineCluster::find(&local))),
+        }
+    }
+
+    /// Returns the masters that commands use without `--master`, or `None` if the user must name a cluster.
+    pub fn default_master(&self) -> Option<String> {
         // `select` reports a damaged variable.
         let settings = self.with_variable().unwrap_or_else(|_| self.clone());
-        let resolved = settings.resolve(master_variable());
-        resolved.map_or_else(default_master, |(master, _)| master)
+        let master = master_variable();
+        let local = settings
+            .choices(master.as_deref())
+            .and_then(choice::only_local);
+        let other = || {
+            settings
+                .resolve(master)
+                .map_or_else(default_master, |(master, _)| master)
+        };
+        Some(local.ok()?.unwrap_or_else(other))
+    }
+
+    /// Returns the cluster for a command without `--master` that only reads, if a change would have to name one.
+    pub fn default_for_reading(&self) -> Option<Candidate> {
+        if master_variable().is_some() {
+            return None;
+        }
+        let choices = self.with_variable().ok()?.choices(None).ok()?;
+        choices.first().filter(|_| choices.len() > 1).cloned()
     }
 
     /// Returns the masters for a command with this `--master`. If they belong to a known cluster, the process then
@@ -204,7 +252,8 @@ impl Settings {
     ///
     /// # Errors
     ///
-    /// If the cluster's authority, its gateway or [`LOGIN_VARIABLE`] is invalid.
+    /// If the user must name one of several clusters, or if the cluster's authority, its gateway or [`LOGIN_VARIABLE`] is
+    /// invalid.
     pub fn select(&self, master: Option<String>) -> Result<String, SettingsError> {
         let master = self.select_login(master)?;
         if let Some(cluster) = selected() {
@@ -219,10 +268,14 @@ impl Settings {
     ///
     /// # Errors
     ///
-    /// If the cluster's gateway or [`LOGIN_VARIABLE`] is invalid.
+    /// If the user must name one of several clusters, or if the cluster's gateway or [`LOGIN_VARIABLE`] is invalid.
     pub fn select_login(&self, master: Option<String>) -> Result<String, SettingsError> {
         let settings = self.with_variable()?;
-        let Some((master, cluster)) = settings.resolve(master.or_else(master_variable)) else {
+        let master = master.or_else(master_variable);
+        if let Some(local) = choice::only_local(settings.choices(master.as_deref())?)? {
+            return Ok(local);
+        }
+        let Some((master, cluster)) = settings.resolve(master) else {
             if Path::new(MEMBER_FILE).exists() {
                 return Err(unusable(NO_LOGIN));
             }
@@ -257,14 +310,14 @@ fn master_variable() -> Option<String> {
 }
 
 fn unusable(reason: impl ToString) -> SettingsError {
-    SettingsError {
+    SettingsError::Unusable {
         path: Settings::path().unwrap_or_default(),
         reason: reason.to_string(),
     }
 }
 
 fn failed(path: &Path) -> impl Fn(io::Error) -> SettingsError {
-    |error| SettingsError {
+    |error| SettingsError::Unusable {
         path: path.to_owned(),
         reason: error.to_string(),
     }

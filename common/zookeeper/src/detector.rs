@@ -8,10 +8,13 @@ use runtime_core::libprocess::{ParsePeerError, Peer};
 
 pub use crate::detection::{Detection, Detector};
 
+/// The file that names the cluster to which this machine belongs.
+pub const MASTER_FILE: &str = "/etc/mesos/zk";
+
 /// Returns the master that programs use by default: `MESOS_MASTER`, that of the cluster to which this machine
 /// belongs, or one on this machine.
 pub fn default_master() -> String {
-    let configured = || daemon_flags::read_value(Path::new("/etc/mesos/zk")).ok();
+    let configured = || daemon_flags::read_value(Path::new(MASTER_FILE)).ok();
     let master = std::env::var("MESOS_MASTER").ok().or_else(configured);
     master
         .filter(|master| !master.is_empty())

@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use clap::Args;
 use client::gateway;
 use client::http_client::EndpointError;
-use client::settings::{KnownCluster, LOGIN_VARIABLE, MASTER_PORT, Settings};
+use client::settings::{KnownCluster, LOCAL, LOGIN_VARIABLE, MASTER_PORT, Settings};
 
 use super::{read_token, say};
 use crate::api::{CallError, Servers};
@@ -45,6 +45,9 @@ pub struct Login {
 }
 
 fn parse_name(text: &str) -> Result<String, &'static str> {
+    if text == LOCAL {
+        return Err("that is the name of your mesos-local");
+    }
     let is_plain = !text.is_empty()
         && text
             .chars()

@@ -56,7 +56,7 @@ impl Settings {
         let Some(text) = std::env::var_os(LOGIN_VARIABLE).filter(|it| !it.is_empty()) else {
             return Ok(settings);
         };
-        let mut value = decode(&text.to_string_lossy()).ok_or_else(|| SettingsError {
+        let mut value = decode(&text.to_string_lossy()).ok_or_else(|| SettingsError::Unusable {
             path: LOGIN_VARIABLE.into(),
             reason: format!("it must be all that `mesos logins add NAME --program` prints, one word from {PREFIX} on"),
         })?;

@@ -106,6 +106,8 @@ impl BusyCluster {
             folder: tempfile::tempdir_in(side.folder)?.keep(),
         };
         let mut local = program("mesos-local", site.master.port())?;
+        // The user's other commands must not find this cluster.
+        local.env("XDG_STATE_HOME", &site.folder);
         local.args([
             "--agent_port=0",
             "--scheduler_port=0",

@@ -16,3 +16,4 @@ pub(crate) mod scheduler_api;
 mod shared_executors;
 mod shortages;
 mod volumes;
+mod which_cluster;

@@ -25,6 +25,7 @@ impl Local {
     fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let mut local = Command::new(program("mesos-local"));
+        local.env("XDG_STATE_HOME", folder.path());
         local.args(["--port=0", "--agent_port=0", "--resources=cpus:1;mem:1024"]);
         let process = Process::start(local.arg(format!("--work_dir={}", folder.path().display())));
         let ready = process.wait_for_line("Ready. Open http://");
@@ -38,7 +39,9 @@ impl Local {
 
     fn command(&self, name: &str, arguments: &[&str]) -> Command {
         let mut command = Command::new(program(name));
-        command.args(arguments).env("MESOS_MASTER", &self.master);
+        command.args(arguments).env_remove("MESOS_MASTER");
+        // The programs find the cluster there, and no login beside it.
+        command.envs(["XDG_STATE_HOME", "XDG_CONFIG_HOME"].map(|name| (name, self.folder.path())));
         command
     }
 

@@ -4,6 +4,7 @@ mod chassis;
 mod names;
 mod settings;
 mod terminal;
+mod which_cluster;
 
 use std::process::Command;
 
@@ -43,7 +44,7 @@ fn wrong_flags_are_clear_errors_with_exit_code_1() {
         ),
         (
             "mesos-agent",
-            vec![work_dir, "--master=nonsense"],
+            vec![work_dir, "--ip=127.0.0.1", "--master=nonsense"],
             "nonsense",
         ),
     ] {
