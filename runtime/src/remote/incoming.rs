@@ -126,7 +126,7 @@ impl<'n, S: Transport> Connection<'n, S> {
     }
 
     /// Returns the socket, and the bytes that were read from it after the last message.
-    #[cfg(feature = "http")]
+    #[allow(dead_code, reason = "only attachments call it, and they are optional")]
     pub(crate) fn into_parts(self) -> (S, BytesMut) {
         (self.socket, self.buffer)
     }

@@ -60,7 +60,7 @@ pub(crate) fn within<T>(mark: Option<Mark>, work: impl FnOnce() -> T) -> T {
 }
 
 /// Changes the mark for the rest of the event that this thread handles.
-#[cfg(feature = "http")]
+#[allow(dead_code, reason = "only attachments call it, and they are optional")]
 pub(crate) fn replace(mark: Mark) {
     CURRENT.set(Some(mark));
 }
