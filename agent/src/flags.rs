@@ -156,7 +156,8 @@ const FLAGS: &[Flag] = &[
     Flag::text(
         "reconfiguration_policy",
         "Changes to --resources and --attributes to accept when an agent with tasks\n\
-         restarts: additive (only additions) or equal (none).",
+         restarts: additive (only additions), equal (none), or any (changes that are\n\
+         no additions end the tasks).",
     )
     .default("additive"),
     Flag::text(
@@ -232,6 +233,7 @@ pub const PROGRAM: Program = Program {
         daemon::COMMON,
         daemon::AUTHENTICATION,
         daemon::AUTHORIZATION,
+        daemon::LOCAL_USERS,
         runtime::http::FLAGS,
         runtime::limits::FLAGS,
         daemon::logging::FLAGS,

@@ -238,6 +238,7 @@ pub const PROGRAM: Program = Program {
         daemon::COMMON,
         daemon::MASTER_AUTHENTICATION,
         daemon::AUTHORIZATION,
+        daemon::LOCAL_USERS,
         runtime::http::FLAGS,
         runtime::limits::FLAGS,
         daemon::logging::FLAGS,

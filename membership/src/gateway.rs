@@ -130,13 +130,6 @@ impl Gateway {
             );
             return responder.answer(Response::text(429, text));
         };
-        // A team's web site can have this host name, and would read the response under its visitor's login.
-        if request.query("jsonp").is_some() {
-            return responder.answer(Response::text(
-                403,
-                "A gateway serves no JSONP. Leave 'jsonp' out.\n",
-            ));
-        }
         let cluster = Arc::clone(&self.published.load().cluster);
         let daemons = Daemons {
             roster: &cluster.roster,

@@ -117,10 +117,12 @@ pub async fn listen(listen: SocketAddr, surroundings: Surroundings) -> Result<Ch
             require_peer_address_match: false,
             chosen: None,
         },
-        http: runtime::http::Settings::default(),
+        // A team's web site can have this host name, and would read the response under its visitor's login.
+        http: runtime::http::Settings::default().without_jsonp(),
         authentication: Authentication::read(PROGRAM.name, "http_credentials", None, &flags)?,
         authorization: daemon::Authorization::default(),
         roles: None,
+        local_users: None,
         work_dir: None,
     };
     let profile = Profile {

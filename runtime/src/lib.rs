@@ -102,6 +102,7 @@ pub use runtime_core::{
     MessageVisitor, ParsePidError, Pid, Serde, Time, local_message, message, message_set, recordio,
     units,
 };
+pub use server::connection_check::{Client, ConnectionCheck};
 pub use start::{NodeConfig, NodeError};
 pub use tokio::time::Instant;
 pub use uuid::Uuid;

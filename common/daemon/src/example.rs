@@ -27,6 +27,7 @@ const PROGRAM: Program = Program {
         crate::COMMON,
         crate::AUTHENTICATION,
         crate::AUTHORIZATION,
+        crate::LOCAL_USERS,
         crate::logging::FLAGS,
         runtime::http::FLAGS,
         runtime::limits::FLAGS,

@@ -19,6 +19,7 @@ mod credentials;
 #[cfg(test)]
 mod example;
 mod launch;
+mod local_users;
 pub mod metrics;
 mod modules;
 mod reload;
@@ -45,6 +46,7 @@ pub use launch::{
     ExitReason, interrupted, load_flags, load_flags_with_help, log_ignored, main, notify_ready,
     reload_flags, run, serve,
 };
+pub use local_users::{LOCAL_USERS, LocalUsers};
 pub use model::certificate_role::CertificateRole;
 pub use model::{host_secret, release};
 pub use modules::{MODULES, Module, Modules};

@@ -14,7 +14,7 @@ use runtime::{Actor, Handle, Limits, Node, NodeConfig, NodeError, Placement, Spa
 use crate::flags::{FlagError, Flags, Program};
 use crate::{
     Address, AddressError, Authentication, Authorization, AuthorizationError, Build,
-    CertificateRoles, publish_flags,
+    CertificateRoles, LocalUsers, publish_flags,
 };
 
 /// The options that all daemons have.
@@ -30,6 +30,8 @@ pub struct Common {
     pub authorization: Authorization,
     /// Rules for who may send which message, if certificates have roles.
     pub roles: Option<CertificateRoles>,
+    /// The users of this machine who may connect, if not all may.
+    pub local_users: Option<LocalUsers>,
     /// The folder whose file system the disk metrics describe.
     pub work_dir: Option<PathBuf>,
 }
@@ -55,6 +57,7 @@ impl Common {
             authorization: Authorization::read(flags)?.review(&authentication),
             authentication,
             roles: CertificateRoles::read(flags)?,
+            local_users: LocalUsers::read(flags)?,
             work_dir: flags.get("work_dir")?,
         })
     }
@@ -131,6 +134,9 @@ pub async fn start(
     config.delegate = Some(profile.actor.into());
     config.world = surroundings.world;
     config.limits = surroundings.limits;
+    if let Some(users) = common.local_users.clone() {
+        config.connection_check = Some(Arc::new(users));
+    }
     let node = Node::start(config).await?;
     if let Some(roles) = common.roles.clone() {
         roles.protect(profile.actor, &node);
@@ -140,7 +146,8 @@ pub async fn start(
         }
     }
     node.configure_http(common.http.clone());
-    let is_open = address.check_access(profile.admits_anybody, &node);
+    let is_private = common.local_users.is_some() && address.listen.ip().is_loopback();
+    let is_open = address.check_access(profile.admits_anybody && !is_private, &node);
     let exemption = profile.exemption;
     let is_exempt = move |endpoint: &str, request: &Request| {
         exemption.as_ref().is_some_and(|it| it(endpoint, request))

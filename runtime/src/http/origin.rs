@@ -13,6 +13,7 @@ use crate::http::settings::Settings;
 
 /// The refusal of a request that a page of another origin makes.
 const READ_ONLY: &str = "Requests from web pages of other origins may only read, without JSONP.";
+const NO_JSONP: &str = "This daemon serves no JSONP. Leave 'jsonp' out.\n";
 
 /// Returns the refusal if a request comes from a web page of an unlisted origin and would write or
 /// load a script, or if it reaches a loopback address by a foreign name.
@@ -21,6 +22,9 @@ pub(super) fn refusal(
     hostname: Option<&str>,
     settings: &Settings,
 ) -> Option<Response> {
+    if !settings.serves_jsonp && request.query("jsonp").is_some() {
+        return Some(Response::text(403, NO_JSONP));
+    }
     let allowed = &settings.allowed_hosts;
     let is_listed = settings.allowed_origins.origin_of(request).is_some();
     let forgery = forgery(request, allowed).filter(|_| !is_listed);

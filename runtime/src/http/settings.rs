@@ -32,6 +32,7 @@ pub struct Settings {
     pub(super) allowed_hosts: AllowedHosts,
     pub(super) allowed_origins: AllowedOrigins,
     pub(super) max_answer_bytes: usize,
+    pub(super) serves_jsonp: bool,
 }
 
 impl Settings {
@@ -44,7 +45,17 @@ impl Settings {
             allowed_hosts: allowed_hosts.unwrap_or_default(),
             allowed_origins: origins.unwrap_or_default(),
             max_answer_bytes: usize::try_from(backlog.get()).unwrap_or(usize::MAX),
+            serves_jsonp: true,
         })
+    }
+
+    /// Refuses JSONP, by which a web page of any origin can read a response. Only clients of Apache Mesos need it.
+    #[must_use]
+    pub fn without_jsonp(self) -> Self {
+        Self {
+            serves_jsonp: false,
+            ..self
+        }
     }
 }
 
@@ -54,6 +65,7 @@ impl Default for Settings {
             allowed_hosts: AllowedHosts::default(),
             allowed_origins: AllowedOrigins::default(),
             max_answer_bytes: 1 << 30,
+            serves_jsonp: true,
         }
     }
 }

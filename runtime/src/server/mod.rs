@@ -1,5 +1,6 @@
 //! A node's port. It passes each connection through `tls`, and gives its messages to `remote` and the rest to `http`.
 
+pub(crate) mod connection_check;
 #[cfg(feature = "http")]
 mod domain_socket;
 mod https_redirect;
@@ -9,11 +10,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use runtime_core::libprocess::peek_receiver;
+use tokio::io::AsyncReadExt as _;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tracing::{debug, info};
 
+use self::connection_check::Client;
 use crate::actors::hooks::CheckSenders as _;
 use crate::actors::node::Node;
 #[cfg(feature = "http")]
@@ -102,9 +105,14 @@ pub(crate) async fn serve_here(node: Node, listener: Listener, scope: Scope) {
         app: scope.app(&node).await,
     };
     let is_at_home = node.threads().would_run_at_home();
-    let serve = async move |socket, peer, place: &mut Place| match socket {
-        Socket::Real(stream) if !is_at_home => server.serve_or_move(stream, peer, place).await,
-        socket => server.serve(socket, peer, Some(place)).await,
+    let serve = async move |socket, peer, place: &mut Place| {
+        if let Some(text) = server.refusal(&socket) {
+            return Box::pin(server.refuse(socket, peer, place, text)).await;
+        }
+        match socket {
+            Socket::Real(stream) if !is_at_home => server.serve_or_move(stream, peer, place).await,
+            socket => server.serve(socket, peer, Some(place)).await,
+        }
     };
     accept(node, async || listener.accept().await, serve).await;
 }
@@ -129,6 +137,28 @@ struct Server {
 }
 
 impl Server {
+    /// Returns why a new connection is not admitted.
+    fn refusal(&self, socket: &Socket) -> Option<String> {
+        let check = self.node.attached().connection_check.as_ref()?;
+        match Client::of(socket) {
+            Ok(client) => check.refusal(client),
+            Err(error) => Some(format!("Can't tell who has connected: {error}\n")),
+        }
+    }
+
+    /// Responds with 403 once the request begins. HTTP clients take an earlier response for a broken connection.
+    async fn refuse(
+        &self,
+        mut socket: Socket,
+        peer: Option<SocketAddr>,
+        place: &mut Place,
+        text: String,
+    ) {
+        let _ = timeout(self.node.limits().keep_alive, socket.read_u8()).await;
+        let mut connection = Connection::new(&self.node, socket, peer, Some(place));
+        connection.reject(403, &text).await;
+    }
+
     /// Serves a connection until it ends. Messages come first, if there are any. From the first other request on,
     /// actix-web takes over. `peer` is `None` on a domain socket.
     async fn serve(&self, socket: Socket, peer: Option<SocketAddr>, place: Option<&mut Place>) {

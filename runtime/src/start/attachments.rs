@@ -10,11 +10,13 @@ use crate::http::{Endpoints, HttpState};
 use crate::machine::metrics::Metrics;
 #[cfg(feature = "http")]
 use crate::observe::Tracer;
+use crate::server::connection_check::ConnectionCheck;
 use crate::tls::{Network, Tls, TlsError};
 
 /// The state of a node outside of its core.
 pub(crate) struct ToNode {
     pub(crate) network: Arc<Network>,
+    pub(crate) connection_check: Option<Arc<dyn ConnectionCheck>>,
     #[cfg(feature = "http")]
     pub(crate) http: HttpState,
     #[cfg(feature = "http")]
@@ -51,6 +53,7 @@ impl ToNode {
             tracer: Tracer::new(Arc::clone(&http.is_guarded), metrics),
             #[cfg(feature = "http")]
             http,
+            connection_check: config.connection_check,
             network: Network::new(config.world, tls, &config.limits, metrics),
         }
     }

@@ -10,6 +10,7 @@ use thiserror::Error;
 use crate::actors::filter::MessageFilter;
 use crate::machine::limits::Limits;
 use crate::machine::world::World;
+use crate::server::connection_check::ConnectionCheck;
 use crate::tls::{Tls, TlsError};
 
 /// The configuration of a node.
@@ -31,6 +32,8 @@ pub struct NodeConfig {
     pub http_threads: usize,
     /// Refuse messages whose sender's address is not that of the connection.
     pub require_peer_address_match: bool,
+    /// Decides who may connect. Without it, everybody who reaches the port may.
+    pub connection_check: Option<Arc<dyn ConnectionCheck>>,
     /// Limits on what clients and peers can make this node hold.
     pub limits: Limits,
     /// The encryption of connections, if it is not that of the process.
@@ -51,6 +54,7 @@ impl NodeConfig {
             delegate: None,
             http_threads: if cfg!(feature = "http") { 2 } else { 0 },
             require_peer_address_match: false,
+            connection_check: None,
             limits: Limits::default(),
             tls: None,
             filter: None,

@@ -42,6 +42,7 @@ pub const PROGRAM: Program = Program {
         daemon::COMMON,
         daemon::AUTHENTICATION,
         daemon::AUTHORIZATION,
+        daemon::LOCAL_USERS,
         runtime::http::FLAGS,
         runtime::limits::FLAGS,
         daemon::logging::FLAGS,
@@ -265,13 +266,13 @@ impl Options {
             "all clients of ZooKeeper could read a secret: start the schedulers with --secrets_key".to_owned()
         });
         let authentication = Authentication::read(PROGRAM.name, "http_credentials", None, flags)?;
+        let cluster = master.to_string();
+        let mut common =
+            Common::read::<Box<dyn Error>>(flags, authentication, Some(&cluster), variable)?;
+        // Definitions can hold passwords, and Marathon has no JSONP either.
+        common.http = common.http.without_jsonp();
         Ok(Self {
-            common: Common::read::<Box<dyn Error>>(
-                flags,
-                authentication,
-                Some(&master.to_string()),
-                variable,
-            )?,
+            common,
             core: Config {
                 name: flags.get("name")?,
                 role,

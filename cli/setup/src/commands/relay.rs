@@ -1,13 +1,15 @@
 //! `mesos relay`, and the port of `mesos ui`.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::Ipv4Addr;
+use std::sync::Arc;
 
 use clap::Args;
 use client::gateway::DAEMON_PREFIX;
 use client::login::Login;
 use client::settings::{MASTER_PORT, Settings};
+use daemon::LocalUsers;
 use nix::unistd::Uid;
-use runtime::http::{Help, Published, Request, Responder, Response};
+use runtime::http::{Help, Published, Request, Responder};
 use runtime::{Node, NodeConfig};
 
 use super::say;
@@ -92,22 +94,13 @@ async fn listen(port: u16, flag: &str, path: &'static str) -> Result<Node> {
             }
         });
     };
-    let node = Node::start(NodeConfig::new((Ipv4Addr::LOCALHOST, port).into())).await;
+    let mut config = NodeConfig::new((Ipv4Addr::LOCALHOST, port).into());
+    config.connection_check = Some(Arc::new(LocalUsers::only(Uid::effective().as_raw())));
+    let node = Node::start(config).await;
     let node = node.map_err(|error| format!("{error}. Choose another port with {flag}."))?;
-    let address = node.address();
     let refuse = || Err("A relay takes no messages: use the HTTP API.".to_owned());
     node.guard_messages(move |_, _| refuse());
     node.guard_links(move |_| refuse());
-    node.guard(move |_, _, request| {
-        let is_own =
-            request.peer().and_then(|peer| owner(peer, address)) == Some(Uid::effective().as_raw());
-        is_own.then_some(None).ok_or_else(|| {
-            Response::text(
-                403,
-                "This port is another user's. Start your own `mesos ui` or `mesos relay`.\n",
-            )
-        })
-    });
     node.divert(
         "/relay",
         // A file of a task, served by its agent, must not run as a script with the user's login.
@@ -115,17 +108,4 @@ async fn listen(port: u16, flag: &str, path: &'static str) -> Result<Node> {
         Published::later(Help::new("Leads to the cluster.", ""), serve),
     );
     Ok(node)
-}
-
-/// Returns the ID of the user who has connected from `peer` to a `server` on this machine.
-fn owner(peer: SocketAddr, server: SocketAddr) -> Option<u32> {
-    // Java connects to IPv4 addresses from IPv6 sockets.
-    let tables = [procfs::net::tcp, procfs::net::tcp6]
-        .into_iter()
-        .flat_map(|read| read().unwrap_or_default());
-    let plain = |it: SocketAddr| SocketAddr::new(it.ip().to_canonical(), it.port());
-    // A closed socket has no inode, and Linux may list it as root's.
-    let mut open = tables.filter(|it| it.inode != 0);
-    open.find(|it| plain(it.local_address) == peer && plain(it.remote_address) == server)
-        .map(|it| it.uid)
 }

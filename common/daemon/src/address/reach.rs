@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use super::identity::{EarlierReach, Identity, addresses_of};
+use super::identity::{EarlierReach, Identity, addresses_of, apaches_address};
 use super::{choice, is_here};
 use crate::flags::Flags;
 
@@ -41,7 +41,9 @@ impl Settings<'_> {
                 }
                 // Behind NAT, the named address is not one of this machine.
                 let own = named.into_iter().find(|ip| choice::is_own(*ip));
-                Reach::Network(own.unwrap_or(routed))
+                // A private network may have no default route.
+                let by_name = || routed.is_loopback().then(apaches_address).flatten();
+                Reach::Network(own.or_else(by_name).unwrap_or(routed))
             }
         }
     }
