@@ -106,7 +106,7 @@ impl Running {
     }
 
     /// Asks the agent to kill its tasks and to exit. It keeps its ID.
-    pub(crate) fn shut_down_with_machine(&self) {
+    pub fn shut_down_with_machine(&self) {
         self.send(MachineShutdown);
     }
 

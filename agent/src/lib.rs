@@ -48,11 +48,13 @@ mod volume_copies;
 mod work_dir;
 
 pub use checkpoints::{CheckpointError, Checkpoints, FileCheckpoints, MemoryCheckpoints, Writing};
+pub use containerizer::remove_tree;
 pub use daemon::{Ended, Running, StartError, Surroundings, start};
 pub use disk::{Answer, Disk, DiskError, NoDisk, RealDisk, SourceError};
 pub use domain_socket::DomainSocketError;
 pub use flags::PROGRAM;
 pub use machine::Machine;
+pub use options::isolation::read as read_isolator_options;
 pub use options::{OptionError, Options};
 pub use ports::{Ports, PortsError};
 pub use program::{advise, clean_up, main, read_options, start_real};

@@ -388,7 +388,8 @@ fn reconfiguration_policy(flags: &Flags) -> Result<ReconfigurationPolicy, Option
     match flags.get::<String>(FLAG)?.as_str() {
         "equal" => Ok(ReconfigurationPolicy::Equal),
         "additive" => Ok(ReconfigurationPolicy::Additive),
-        other => unfit(FLAG, other.to_owned(), "expected equal or additive"),
+        "any" => Ok(ReconfigurationPolicy::Any),
+        other => unfit(FLAG, other.to_owned(), "expected equal, additive or any"),
     }
 }
 

@@ -5,19 +5,25 @@ mod leftovers;
 mod masters;
 mod process;
 mod scheduler;
+mod settings;
 mod several;
+mod work_dir;
 mod zookeeper;
 
+use std::fs::DirBuilder;
 use std::io::Write as _;
+use std::net::IpAddr;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use client::cluster::{Cluster, ClusterError};
+use client::local_cluster;
 use daemon::flags::{Flags, Loaded, Program};
 use daemon::logging;
 use daemon::{self, ExitReason};
-use runtime::tls;
+use runtime::{Node, World, tls};
 
 use flags::{Local, PROGRAM, split};
 use masters::Masters;
@@ -26,8 +32,6 @@ use masters::Masters;
 const SLOW_REGISTRATION: Duration = Duration::from_secs(10);
 /// Polling interval while the cluster starts.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// Maximum time for agents to stop their tasks.
-const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 
 type Problem = Box<dyn std::error::Error>;
 
@@ -68,8 +72,10 @@ fn complain(text: &str) {
 }
 
 async fn run(flags: Flags, rest: Vec<String>) -> Result<ExitReason, Problem> {
-    let local = Local::read(&flags)?;
+    let local = Local::read(&flags, work_dir::prepare(flags.get("work_dir")?).await?)?;
     let log_dir = local.work_dir.join("log");
+    // Logs can hold commands and the output of failed launches.
+    let _ = DirBuilder::new().mode(0o700).create(&log_dir);
     let log_program = Program {
         flags: &[logging::FLAGS],
         ..PROGRAM
@@ -78,7 +84,6 @@ async fn run(flags: Flags, rest: Vec<String>) -> Result<ExitReason, Problem> {
         format!("--log_dir={}", log_dir.display()),
         format!("--quiet={}", !local.verbose),
     ];
-    // The default folder may belong to another user of this machine.
     logging::start(PROGRAM.name, &load(&log_program, &[], log_flags)?)
         .map_err(|error| format!("{error}. Choose a folder of your own with --work_dir"))?;
 
@@ -91,6 +96,7 @@ async fn run(flags: Flags, rest: Vec<String>) -> Result<ExitReason, Problem> {
         "Starting a cluster in {}",
         local.work_dir.display()
     ));
+    let rest = settings::complete(rest, &local.work_dir)?;
     let explain = |error| leftovers::explain(error, &local.work_dir);
     let mut masters = (Masters::start(&local, &rest, &log_dir).await).map_err(explain)?;
     let master = masters.locator();
@@ -122,6 +128,9 @@ async fn run(flags: Flags, rest: Vec<String>) -> Result<ExitReason, Problem> {
             Err(error) => complain(&format!("The scheduler can't start: {error}")),
         }
     }
+    let _announcement = local_cluster::announce(&master)
+        .inspect_err(|error| complain(&format!("Commands need --master={master}: {error}")));
+    say_who_gets_in(&local);
     let greeting = format!(
         "Ready. Open {} or try\n  \
          mesos run --master={master} 'echo hello'\n  \
@@ -141,53 +150,66 @@ async fn run(flags: Flags, rest: Vec<String>) -> Result<ExitReason, Problem> {
         reason = serving => return Ok(ExitReason::Failed(reason)),
     }
     say("\nEnding the cluster …");
+    // Agents keep their IDs, under which the output of ended tasks is found.
     for agent in &agents {
-        agent.leave();
+        agent.shut_down_with_machine();
     }
     let farewell = async {
         for agent in &mut agents {
             agent.ended().await;
         }
     };
-    if tokio::time::timeout(STOP_TIMEOUT, farewell).await.is_err() {
-        complain("Some executors did not end in time.");
+    tokio::select! {
+        () = farewell => {}
+        () = daemon::interrupted() => complain("Some tasks may still run. The next start finds them again."),
     }
     say("Ended.");
     Ok(ExitReason::Asked)
 }
 
-/// The master's flags with which services and batches share the cluster, unless the user sets them.
-const SHARING_DEFAULTS: [&str; 2] = ["--preemption=true", "--idle_offer_timeout=10secs"];
+/// Tells the user who can use a cluster that listens on a network.
+fn say_who_gets_in(local: &Local) {
+    let ip = &local.ip;
+    if ip.parse().is_ok_and(|ip: IpAddr| ip.is_loopback()) {
+        return;
+    }
+    let who = if Node::offline(World::Real).requires_certificates() {
+        "has a certificate"
+    } else {
+        "reaches its ports"
+    };
+    let rights = if rustix::process::geteuid().is_root() {
+        "root's"
+    } else {
+        "your"
+    };
+    say(&format!(
+        "The cluster listens on {ip}. Anybody on another machine who {who} can run commands here, with {rights} \
+         rights. `mesos init` creates a cluster with logins."
+    ));
+}
 
 /// Returns the arguments of a daemon: those from the user that it supports, and those set by this
 /// program.
 fn arguments(program: &Program, rest: &[String], set: Vec<String>) -> Vec<String> {
     let given = rest.iter().filter(|flag| program.takes(flag)).cloned();
-    let name = |flag: &str| {
-        flag.trim_start_matches("--no-")
-            .trim_start_matches('-')
-            .split('=')
-            .next()
-            .map(|it| it.replace('-', "_"))
-    };
-    let defaults = SHARING_DEFAULTS
-        .into_iter()
-        .filter(|it| program.takes(it) && rest.iter().all(|given| name(given) != name(it)));
-    given
-        .chain(defaults.map(str::to_owned))
-        .chain(set)
-        .collect()
+    given.chain(set).collect()
 }
 
 /// Loads the flags of a daemon.
 fn load(program: &Program, rest: &[String], set: Vec<String>) -> Result<Flags, Problem> {
-    match program.load_all(arguments(program, rest, set), no_environment())? {
-        Loaded::Run(flags) => {
-            // The daemons log to a file, where nobody would look for these.
-            flags.warnings().iter().for_each(|it| complain(it));
-            daemon::log_ignored(&flags);
-            Ok(flags)
-        }
+    let flags = flags_to_run(program.load_all(arguments(program, rest, set), no_environment())?)?;
+    // The daemons log to a file, where nobody would look for these.
+    for warning in flags.warnings() {
+        complain(warning);
+    }
+    daemon::log_ignored(&flags);
+    Ok(flags)
+}
+
+fn flags_to_run(loaded: Loaded) -> Result<Flags, Problem> {
+    match loaded {
+        Loaded::Run(flags) => Ok(flags),
         Loaded::Print(text) => Err(text.into()),
     }
 }
@@ -203,22 +225,12 @@ async fn start_agent(
         0 => 0,
         first => first.saturating_add(number - 1),
     };
-    let mut set = vec![
+    let set = vec![
         format!("--ip={}", local.ip),
         format!("--port={port}"),
         format!("--master={master}"),
         format!("--work_dir={}", work_dir.display()),
     ];
-    if !rest
-        .iter()
-        .any(|flag| flag.starts_with("--registration_backoff_factor="))
-    {
-        set.push("--registration_backoff_factor=10ms".to_owned());
-    }
-    let names_providers = rest.iter().any(|it| it.starts_with("--image_providers="));
-    if !names_providers && rustix::process::geteuid().is_root() {
-        set.push("--image_providers=docker".to_owned());
-    }
     let flags = load(&agent::PROGRAM, rest, set)?;
     let options = agent::read_options(&flags, |_| None)?;
     if options.cleans_up {

@@ -12,7 +12,8 @@ use crate::{Options, PROGRAM, Ports, Running, Surroundings, start};
 pub fn main() -> ExitCode {
     daemon::run(&PROGRAM, async |flags| {
         daemon::Modules::read(&flags)?.warn_of_others();
-        let mut running = start_real(&flags, |name| std::env::var(name).ok()).await?;
+        let options = Options::read(&flags, |name| std::env::var(name).ok())?;
+        let mut running = start_real(options, &flags).await?;
         running.watch_acls(&PROGRAM);
         let ended = async {
             let reason = (&mut running.ended).await;
@@ -24,16 +25,12 @@ pub fn main() -> ExitCode {
     })
 }
 
-/// Starts a master on this machine. `variable` reads the environment.
+/// Starts a master on this machine.
 ///
 /// # Errors
 ///
 /// If a flag is invalid, or the registry or the port can't be opened.
-pub async fn start_real(
-    flags: &Flags,
-    variable: impl Fn(&str) -> Option<String>,
-) -> Result<Running, Box<dyn Error>> {
-    let options = Options::read(flags, variable)?;
+pub async fn start_real(options: Options, flags: &Flags) -> Result<Running, Box<dyn Error>> {
     options
         .common
         .address

@@ -12,6 +12,7 @@ use crate::cluster::Cluster;
 use crate::files::File;
 use crate::machine::Machine;
 use crate::protocol::Grant;
+use crate::recommended::{self, Daemon};
 pub use crate::roster::LOCAL_LOGIN;
 use crate::roster::SCHEDULER;
 use crate::services::{AGENT_PORT, SCHEDULER_PORT};
@@ -19,9 +20,6 @@ use crate::store::{self, FOLDER};
 pub use crate::teams::{PROXY_USER, TASK_USER};
 use crate::token::fingerprint;
 use crate::{defaults, list, protocol, users, zookeeper};
-
-/// The free space that tasks and uploads leave on each machine.
-const DISK_RESERVE: &str = "2GB";
 
 /// The daemons' work directory.
 pub const WORK_DIR: &str = "/var/lib/mesos";
@@ -35,7 +33,6 @@ pub const ZK_FILE: &str = "/etc/mesos/zk";
 pub const PACKAGED_ZK: &str = "zk://localhost:2181/mesos\n";
 
 const RULES_FILE: &str = "/etc/mesos/acls.json";
-const ISOLATION: &str = "cgroups/cpu,cgroups/mem,cgroups/pids,disk/du,filesystem/linux,volume/secret,namespaces/pid,namespaces/ipc,docker/confinement,network/low_ports,volume/owner";
 const WARNING: &str = "# mesos-membership writes this file, and undoes all changes.\n";
 
 /// Returns the path of a file that is kept up to date.
@@ -79,10 +76,6 @@ pub fn recommended(machine: &Machine) -> Vec<File> {
         add(
             "master",
             &[
-                // An agent that misses five pings is unreachable, so a dead host's tasks move after 15 to 18 seconds.
-                ("agent_ping_timeout", "3secs"),
-                ("max_agent_ping_timeouts", "5"),
-                ("agent_restart_timeout", "2mins"),
                 ("authenticate_agents", "true"),
                 ("authenticate_frameworks", "true"),
                 ("authenticate_http_frameworks", "true"),
@@ -120,21 +113,12 @@ pub fn recommended(machine: &Machine) -> Vec<File> {
         );
     }
     if machine.runs_agent {
-        let home = if machine.has(defaults::TASK_HOMES) {
-            ",filesystem/home"
-        } else {
-            ""
-        };
         add(
             "agent",
             &[
                 ("authenticate_http_executors", "true"),
-                ("cgroups_pids_limit", "4096"),
-                ("enforce_container_disk_quota", "true"),
                 ("http_credentials", &kept("agent_credentials")),
                 ("http_executor_domain_sockets", "true"),
-                ("image_providers", "docker"),
-                ("isolation", &format!("{ISOLATION}{home}")),
                 ("jwt_secret_key", &kept("executor_key")),
                 ("machine_name", machine.name.as_deref().unwrap_or("auto")),
                 ("master", &master),
@@ -152,23 +136,15 @@ pub fn recommended(machine: &Machine) -> Vec<File> {
     if machine.is_server() && machine.has(defaults::PUBLISH_IPV6) {
         files.push(flag("scheduler", "publish_ipv6", "true"));
     }
-    if machine.is_server() && machine.has(defaults::PREEMPTION) {
-        files.push(flag("master", "preemption", "true"));
-    }
-    if machine.is_server() && machine.has(defaults::PREEMPTION_GRACE) {
-        files.push(flag("master", "max_preemption_grace", "1mins"));
-    }
-    if machine.is_server() && machine.has(defaults::TEAM_SHARES) {
-        files.push(flag("master", "team_shares", "true"));
-    }
-    if machine.is_server() && machine.has(defaults::IDLE_OFFERS) {
-        files.push(flag("master", "idle_offer_timeout", "10secs"));
-    }
-    if machine.runs_agent && machine.has(defaults::DISK_RESERVE) {
-        files.push(flag("agent", "disk_reserve", DISK_RESERVE));
-        // Uploads are on the agent's disk.
-        let of_scheduler = flag("scheduler", "disk_reserve", DISK_RESERVE);
-        files.extend(machine.is_server().then_some(of_scheduler));
+    for setting in recommended::settings(|default| machine.has(default)) {
+        let daemon = match setting.daemon {
+            Daemon::Master if machine.is_server() => "master",
+            Daemon::Agent if machine.runs_agent => "agent",
+            // Its settings protect the agent's disk.
+            Daemon::Scheduler if machine.is_server() && machine.runs_agent => "scheduler",
+            _ => continue,
+        };
+        files.push(flag(daemon, setting.flag, &setting.value));
     }
     files.extend(zookeeper::configuration(machine));
     files

@@ -23,6 +23,7 @@ pub mod files;
 pub mod gateway;
 pub mod host;
 mod logins;
+pub mod recommended;
 pub mod relay;
 pub mod server;
 pub mod services;

@@ -49,7 +49,7 @@ pub use footprint::{FolderSize, Footprint, Footprints, size as folder_size};
 pub use isolator::IsolatorError;
 pub use isolators::{
     DockerVolumeOptions, Gpus, Isolation, IsolationError, IsolatorOptions, IsolatorsError,
-    NetworkDns, NetworkOptions,
+    NetworkDns, NetworkOptions, Unsupported,
 };
 pub use launcher::{Launcher, LauncherError};
 pub use logs::{Logrotate, ParameterError};

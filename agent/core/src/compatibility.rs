@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use messages::v1;
 use model::attributes;
 use model::resources::{ResourceError, Resources, V0Value};
+use model::task_state::TaskStateExt as _;
 use thiserror::Error;
 
-use crate::checkpoint::{AgentRecord, HostRecord, Key, Records};
+use crate::checkpoint::{AgentRecord, HostRecord, Key, Record, Records};
 use crate::config::{Config, ContainerSetting, ReconfigurationPolicy};
 use crate::paths;
 
@@ -81,12 +82,18 @@ pub(crate) fn check(
 
     let mut conflicts = conflicts(&former.info, config);
     conflicts.extend(fixed.into_iter().map(|(_, change)| change));
+    let accepts_any = config.reconfiguration_policy == ReconfigurationPolicy::Any;
+    let is_running = |record: &Record| matches!(record, Record::Task(record) if !record.task.state().is_terminal());
+    if accepts_any && (is_rebooted || !records.values().any(is_running)) {
+        return Ok(Identity::Same);
+    }
     if !conflicts.is_empty() {
-        if has_tasks {
+        if has_tasks && !accepts_any {
             return Err(IncompatibleError::tasks(conflicts));
         }
         tracing::warn!(
-            "starting as a new agent, because no task runs and the configuration has changed: {}",
+            has_tasks,
+            "starting as a new agent, because the configuration has changed: {}",
             conflicts.join(", ")
         );
         return Ok(Identity::New);
@@ -124,7 +131,7 @@ fn conflicts(former: &v1::AgentInfo, config: &Config) -> Vec<String> {
 }
 
 fn compare(former: &v1::AgentInfo, config: &Config, policy: ReconfigurationPolicy) -> Vec<String> {
-    let may_grow = policy == ReconfigurationPolicy::Additive;
+    let may_grow = policy != ReconfigurationPolicy::Equal;
     let mut conflicts = Vec::new();
     let mut conflict = |field: &str, former: String, new: String| {
         conflicts.push(format!("{field}: {former} -> {new}"));

@@ -18,6 +18,8 @@ pub enum ReconfigurationPolicy {
     Equal,
     /// More resources and attributes, and a domain if it had none.
     Additive,
+    /// Every change. The agent keeps its ID, unless it has to end running tasks for a change that is no addition.
+    Any,
 }
 
 /// A Unix domain socket that serves the executor API.

@@ -127,7 +127,11 @@ pub(crate) const FLAGS: &[Flag] = &[
 ];
 
 /// Returns the settings of the isolators.
-pub(super) fn read(flags: &Flags) -> Result<IsolatorOptions, OptionError> {
+///
+/// # Errors
+///
+/// If a flag is invalid.
+pub fn read(flags: &Flags) -> Result<IsolatorOptions, OptionError> {
     let isolation: Isolation = flags.get::<String>("isolation")?.parse()?;
     let launcher = Some(flags.get::<String>("launcher")?).filter(|launcher| launcher != "auto");
     let shm_size: Option<Bytes> = flags.get("default_container_shm_size")?;

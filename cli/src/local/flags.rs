@@ -1,7 +1,5 @@
 //! Flags of `mesos-local`. All others are passed to the master or the agents.
 
-use std::fs;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
 use daemon::flags::{Flag, FlagError, Flags, Program};
@@ -40,24 +38,17 @@ const FLAGS: &[Flag] = &[
          or --port is 0.",
     ),
     Flag::bool("verbose", "Also log to standard error.").default("false"),
-    Flag::path("work_dir", "Directory of the cluster's files.").default("/tmp/mesos/work"),
+    Flag::path(
+        "work_dir",
+        "Directory of the cluster's files. Defaults to ~/.local/state/mesos/work,\n\
+         or for root to /var/lib/mesos-local/work.",
+    ),
     Flag::integer(
         "zookeeper_port",
         "Port of the ZooKeeper server for several masters. 0 selects a free port.",
     )
     .default("2181"),
 ];
-
-/// Returns `--work_dir`. If the default belongs to another user, as after a first try without root, takes a folder beside it.
-fn work_dir(flags: &Flags) -> Result<PathBuf, FlagError> {
-    let named: PathBuf = flags.get("work_dir")?;
-    let own = rustix::process::geteuid().as_raw();
-    let nearest = (named.ancestors().take(2)).find_map(|folder| fs::metadata(folder).ok());
-    if nearest.is_some_and(|folder| folder.uid() != own) && !flags.is_given("work_dir") {
-        return Ok(format!("/tmp/mesos-{own}/work").into());
-    }
-    Ok(named)
-}
 
 /// Description of `mesos-local` and its flags.
 pub(crate) const PROGRAM: Program = Program {
@@ -130,8 +121,8 @@ pub(crate) struct Local {
 }
 
 impl Local {
-    /// Reads the flags.
-    pub(crate) fn read(flags: &Flags) -> Result<Self, FlagError> {
+    /// Reads the flags. `work_dir` is the prepared folder.
+    pub(crate) fn read(flags: &Flags, work_dir: PathBuf) -> Result<Self, FlagError> {
         let masters = flags.get::<u16>("num_masters")?.max(1);
         let port: u16 = flags.get("port")?;
         let after_masters = match port {
@@ -149,7 +140,7 @@ impl Local {
             has_scheduler: flags.get("scheduler")?,
             scheduler_port: flags.get("scheduler_port")?,
             verbose: flags.get("verbose")?,
-            work_dir: work_dir(flags)?,
+            work_dir,
             zookeeper_port: flags.get("zookeeper_port")?,
         })
     }

@@ -2,12 +2,16 @@
 
 use std::net::SocketAddr;
 use std::path::Path;
+use std::time::Duration;
 
 use runtime::tls;
 
 use crate::local::flags::Local;
 use crate::local::several::Several;
 use crate::local::{Problem, load, say};
+
+/// Time for which services wait for an agent of the last start. All agents start with the master, or not at all.
+const AGENT_RETURN_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) enum Masters {
     One(Box<master::Running>),
@@ -59,15 +63,13 @@ impl Masters {
 }
 
 async fn start_one(local: &Local, rest: &[String]) -> Result<master::Running, Problem> {
-    let mut set = vec![
+    let set = vec![
         format!("--ip={}", local.ip),
         format!("--port={}", local.port),
         format!("--work_dir={}", local.work_dir.join("master").display()),
     ];
-    if !rest.iter().any(|flag| flag.starts_with("--registry=")) {
-        // The agents of a previous cluster don't reregister with this one.
-        set.push("--registry=in_memory".to_owned());
-    }
     let flags = load(&master::PROGRAM, rest, set)?;
-    master::start_real(&flags, |_| None).await
+    let mut options = master::Options::read(&flags, |_| None)?;
+    options.core.agent_reregister_timeout = AGENT_RETURN_TIMEOUT;
+    master::start_real(options, &flags).await
 }

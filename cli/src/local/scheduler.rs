@@ -22,7 +22,9 @@ const SHARED_FLAGS: &[&str] = &[
     "--allowed_hosts",
     "--authenticate_http_",
     "--credential",
+    "--disk_reserve",
     "--http_",
+    "--local_users",
 ];
 
 /// Starts the scheduler, and waits until commands can find it.

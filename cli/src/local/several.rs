@@ -1,9 +1,9 @@
 //! Several masters with a ZooKeeper server. Each has a process of its own, so that users can kill it.
 
-use std::fs;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::{fs, io};
 
 use client::cluster::Cluster;
 use client::detector::detector;
@@ -39,6 +39,7 @@ impl Several {
         let folder = local.work_dir.join("zookeeper");
         let server = zookeeper::command(address, &folder, &log_dir.join("zookeeper.log"))?;
         let url = format!("zk://{reachable}:{}/mesos", address.port());
+        let url_file = write_login(&url, &folder)?;
 
         let folder = local.work_dir.join("masters");
         let _ = fs::remove_dir_all(&folder);
@@ -52,7 +53,7 @@ impl Several {
             let set = vec![
                 format!("--ip={ip}"),
                 format!("--port={}", address.port()),
-                format!("--zk={url}"),
+                format!("--zk=file://{}", url_file.display()),
                 format!("--quorum={}", local.masters / 2 + 1),
                 format!("--work_dir={}", folder.join(number.to_string()).display()),
                 format!("--log_dir={}/master-{number}", log_dir.display()),
@@ -105,6 +106,16 @@ impl Several {
             }
         }
     }
+}
+
+/// Writes ZooKeeper's URL with a new password to a private file. Every user of the machine reaches ZooKeeper, but only
+/// the masters may then change who leads.
+fn write_login(url: &str, folder: &Path) -> io::Result<PathBuf> {
+    let password = Node::offline(World::Real).uuid().simple();
+    let url = url.replacen("zk://", &format!("zk://master:{password}@"), 1);
+    let file = folder.join("url");
+    daemon::store::replace_file(&file, url.as_bytes())?;
+    Ok(file)
 }
 
 /// Returns the command that starts a master. Fails if a flag is invalid.

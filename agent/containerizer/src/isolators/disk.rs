@@ -20,6 +20,8 @@ use crate::isolator::{Isolator, IsolatorFuture, megabytes};
 use crate::process_table::Entry;
 use crate::resources::bytes;
 
+pub(super) const NAME: &str = "disk/du";
+
 /// Maximum number of containers that are measured at the same time.
 const MAX_WALKS_AT_ONCE: usize = 4;
 

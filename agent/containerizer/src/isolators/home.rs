@@ -14,6 +14,8 @@ use super::volume_links::create_folders;
 use crate::container::{Container, Kind};
 use crate::isolator::{Additions, Isolator, IsolatorError, IsolatorFuture, NewContainer};
 
+pub(super) const NAME: &str = "filesystem/home";
+
 const TMP: &str = "/tmp";
 
 /// The folder in the sandbox that appears as `/tmp`. So it counts for the task's `disk`, and goes with the sandbox.

@@ -183,7 +183,7 @@ pub(super) const KNOWN: &[Known] = &[
     only_cgroup("cgroups/cpuset", Controller::Cpuset),
     only_cgroup("cgroups/hugetlb", Controller::Hugetlb),
     only_cgroup("cgroups/net_prio", Controller::NetPrio),
-    alone("disk/du", |options| Box::new(disk::Disk::new(options))),
+    alone(disk::NAME, |options| Box::new(disk::Disk::new(options))),
     alone("volume/sandbox_path", |options| {
         Box::new(sandbox_path::SandboxPaths::new(options))
     })
@@ -261,7 +261,7 @@ pub(super) const KNOWN: &[Known] = &[
         origins(info).any(|origin| matches!(origin, Origin::Docker))
     }),
     // After all volumes, which its /tmp must not hide.
-    alone("filesystem/home", |_| Box::new(home::Home)).for_root(),
+    alone(home::NAME, |_| Box::new(home::Home)).for_root(),
     lacking("volume/csi", "tasks with a CSI volume fail")
         .provides("a volume with a csi_volume", |info| {
             origins(info).any(|origin| matches!(origin, Origin::Csi))

@@ -30,6 +30,7 @@ mod rlimits;
 mod sandbox_path;
 mod seccomp;
 mod secret;
+mod support;
 mod swap;
 mod volume_links;
 mod volume_owner;
@@ -50,6 +51,7 @@ pub use gpu::Gpus;
 pub use isolation::{Isolation, IsolationError};
 pub use options::IsolatorOptions;
 pub(crate) use rlimits::{check_not_raised, nest_rlimits, set_rlimits};
+pub use support::Unsupported;
 pub(crate) use volume_links::{VolumeLink, take_links};
 
 /// The reason why the isolators can't be used.

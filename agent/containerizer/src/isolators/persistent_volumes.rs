@@ -1,7 +1,7 @@
 //! Persistent volumes: each one in a container's resources appears in its sandbox, for as long as it is among them.
 //!
 //! As in Apache Mesos, a volume is mounted with `filesystem/linux` and in images, and is a symbolic link otherwise.
-//! One in a closed folder is always mounted, since the task could not follow a link.
+//! One that is read-only is always mounted, and so is one in a closed folder, to which the task could not follow a link.
 //! Mounts are made in the agent's namespace, so that volumes can come and go while an executor runs. They outlive
 //! the agent, so each is stored before it is made. Nothing here removes a user's file in a volume.
 
@@ -226,13 +226,15 @@ impl PersistentVolumes {
         }
         if container.kind == Kind::BesideDocker {
             check_docker(moment)?;
-        } else if !self.mounts && !is_in_image && closed_folder(volume).is_none() {
-            if volume.is_read_only {
-                tracing::warn!(
-                    container = %container.id,
-                    "the read-only volume at '{name}' is writable; add filesystem/linux to --isolation"
-                );
-            }
+        } else if volume.is_read_only && !geteuid().is_root() {
+            return Err(io::Error::other(
+                "only an agent that runs as root can make a volume read-only",
+            ));
+        } else if !self.mounts
+            && !is_in_image
+            && !volume.is_read_only
+            && closed_folder(volume).is_none()
+        {
             return Ok(symlinkat(&volume.source, &sandbox, name)?);
         }
         mount(&sandbox, name, volume)?;

@@ -63,7 +63,8 @@ pub(crate) fn save(machine: &Machine, folder: &Path) {
     fs::write(folder.join("local-time"), now + "\n").unwrap();
 }
 
-/// Starts the saved cluster with the machine's package, an hour after it was saved, and checks that it has all its data.
+/// Starts the saved cluster with the machine's package, an hour after it was saved, and checks that it has all its data,
+/// also after a reboot.
 pub(crate) fn open(machine: &mut Machine, folder: &Path) {
     let saved = fs::read_to_string(folder.join("local-time")).unwrap();
     let now = machine.run("date +%s");
@@ -71,6 +72,10 @@ pub(crate) fn open(machine: &mut Machine, folder: &Path) {
     fs::copy(folder.join(ARCHIVE), machine.path("/fixture.tar.gz")).unwrap();
     machine.run(INSTALL);
     machine.run("tar -xf /fixture.tar.gz --acls -C /");
+    let _local = start(machine);
+    check(machine);
+    machine.run("test ! -e /tmp/mesos/work; ! find /home/eve -name latest -xtype l | grep .");
+    machine.reboot();
     let _local = start(machine);
     check(machine);
 }

@@ -3,6 +3,7 @@
 pub(crate) mod compose;
 pub(crate) mod daily_work;
 mod example;
+mod first_hour;
 mod guards;
 pub(crate) mod kept_cluster;
 pub(crate) mod kept_extras;

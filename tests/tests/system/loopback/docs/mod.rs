@@ -13,7 +13,7 @@ use std::process::{Command, Stdio};
 use tests::page::Page;
 use tests::process::program;
 
-/// Begins the script of each page. `/tmp/mesos` is where `mesos-local` keeps its files.
+/// Begins the script of each page. The daemons of a page keep their files in `/tmp/mesos`.
 const PRELUDE: &str = r#"
 # `ip link set lo up`, for machines without that program.
 python3 -c 'import fcntl, socket, struct; fcntl.ioctl(socket.socket(), 0x8914, struct.pack("16sH22x", b"lo", 1))'
@@ -21,7 +21,7 @@ mkdir -p /tmp/mesos home
 mount --bind "$(mktemp -d -p .)" /tmp/mesos
 # Hides the cgroups, since nobody would remove those of the agents that are killed at the end.
 mount -t tmpfs none /sys/fs/cgroup
-export HOME=$PWD/home
+export HOME=$PWD/home XDG_STATE_HOME=/tmp/mesos/state WORK_DIR=/tmp/mesos/state/mesos/work/agents/1
 # All programs are built already.
 export PROGRAMS=$PWD/target/release
 cargo() {
