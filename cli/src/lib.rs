@@ -18,4 +18,5 @@ mod roster;
 mod scheduler;
 mod suggest;
 pub mod table;
-mod terminal;
+
+use run::terminal;

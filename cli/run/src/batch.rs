@@ -16,7 +16,6 @@ use serde::de::IgnoredAny;
 use tokio::time::{Instant, sleep};
 use uploads::sending::{self, Archive, Item};
 
-use crate::commands::check_dashes;
 use crate::flags::{Common, duration};
 use crate::framework::START_TIMEOUT;
 use crate::program;
@@ -26,7 +25,6 @@ use crate::submit::submit;
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 pub(crate) async fn run(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
-    check_dashes(flags, std::env::args())?;
     let mut common = Common::read(flags)?;
     let archive = pack(flags)?;
     let cluster = Cluster::new(&common.master, common.authorization.clone());

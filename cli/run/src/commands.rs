@@ -11,8 +11,7 @@ mod words;
 use daemon::flags::Program;
 pub use scheduler_batch::commands::{AT_MOST_LABEL, Commands, MAINTENANCE_LABEL};
 
-pub(crate) use self::options::{apply, read_list, read_settings};
-pub(crate) use self::words::check_dashes;
+pub(crate) use self::options::{apply, is_single, read_list, read_settings};
 use crate::flags::COMMON;
 
 /// The flags of `mesos-run`.

@@ -1,12 +1,13 @@
 //! The actor that hosts an attached batch: it launches tasks on offers and reports their results to the engine.
 //!
-//! This file has its life and its store. `events` has the master's events, `offers` the launches, and
-//! `steps` the changes of the state, which need no actor.
+//! This file has its life and its store. `events` has the master's events, `offers` the launches,
+//! `repeats` the runs of a single command, and `steps` the changes of the state, which need no actor.
 
 mod claims;
 mod events;
 mod labels;
 mod offers;
+mod repeats;
 mod steps;
 
 use std::collections::BTreeSet;
@@ -27,6 +28,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tracing::{info, warn};
 
 use self::offers::Throttle;
+use self::repeats::Runs;
 use crate::Ended;
 use crate::Tally;
 use crate::batch_log::Record;
@@ -64,7 +66,6 @@ pub struct Framework {
     unreachable_timeout: Duration,
     teardown: bool,
     state: State,
-    store: Box<dyn Store>,
     journal: Journal,
     /// The flag with which the user has named the master.
     master_flag: Option<String>,
@@ -93,13 +94,16 @@ pub struct Framework {
     outcome: Result<(), String>,
     over: Option<oneshot::Sender<Outcome>>,
     tally: watch::Sender<Option<Tally>>,
-    /// The task that has started last, if the batch has only one command.
-    running: watch::Sender<Option<messages::v1::Task>>,
+    runs: Runs,
+    script_replacement: Option<ScriptReplacement>,
     /// Whether the plan needs the master's list of agents.
     asks_for_agents: watch::Sender<bool>,
     /// Gets the result of each command once it is stored.
     records: Option<mpsc::UnboundedSender<Record>>,
 }
+
+/// Makes the script that a task runs in place of its command.
+pub(crate) type ScriptReplacement = Box<dyn Fn(&str) -> String + Send>;
 
 /// The last state, or the reason why the framework failed.
 pub(crate) type Outcome = Result<State, String>;
@@ -116,11 +120,20 @@ impl Framework {
         store: impl Store + 'static,
         update: impl FnOnce(&mut Commands) -> Result<(), E>,
     ) -> Result<(Self, oneshot::Receiver<Outcome>), E> {
-        let mut store = Box::new(store);
-        let mut state = State::load(&*store)?;
+        Self::with_journal(settings, Journal::Rewrite(Box::new(store)), update)
+    }
+
+    /// Like [`Self::new`], with any way to store the state.
+    pub(crate) fn with_journal<E: From<StoreError>>(
+        settings: Settings,
+        mut journal: Journal,
+        update: impl FnOnce(&mut Commands) -> Result<(), E>,
+    ) -> Result<(Self, oneshot::Receiver<Outcome>), E> {
+        let mut state = journal.load()?;
         state.plan.inherit(&state.tasks);
         update(&mut state.plan)?;
-        state.save(&mut *store)?;
+        journal.save(&state)?;
+        let runs = Runs::new(&state);
         let Settings {
             mut scheduler,
             role,
@@ -141,8 +154,7 @@ impl Framework {
             unreachable_timeout,
             teardown,
             state,
-            store,
-            journal: Journal::Rewrite,
+            journal,
             unstored: Vec::new(),
             appended: 0,
             has_news: false,
@@ -161,16 +173,22 @@ impl Framework {
             outcome: Ok(()),
             over: Some(over),
             tally: watch::Sender::new(None),
-            running: watch::Sender::new(None),
+            runs,
+            script_replacement: None,
             asks_for_agents: watch::Sender::new(false),
             records: None,
         };
         Ok((framework, told))
     }
 
-    /// Sets how launches and ends are stored.
-    pub(crate) fn set_journal(&mut self, journal: Journal) {
-        self.journal = journal;
+    /// Returns its commands.
+    pub(crate) const fn plan(&self) -> &Commands {
+        &self.state.plan
+    }
+
+    /// Lets its tasks run another script than their command.
+    pub(crate) fn replace_script(&mut self, replacement: ScriptReplacement) {
+        self.script_replacement = Some(replacement);
     }
 
     /// Sets the `--master` that the commands in its warnings need.
@@ -190,11 +208,6 @@ impl Framework {
     /// Returns a receiver of the plan's progress.
     pub(crate) fn watch_tally(&self) -> watch::Receiver<Option<Tally>> {
         self.tally.subscribe()
-    }
-
-    /// Returns a receiver of the task that has started last, if the batch has only one command.
-    pub(crate) fn watch_output(&self) -> Option<watch::Receiver<Option<messages::v1::Task>>> {
-        self.state.is_single().then(|| self.running.subscribe())
     }
 
     /// Returns a receiver of whether the plan needs calls of [`Self::set_agents`].
@@ -270,10 +283,7 @@ impl Framework {
         let result = change(&mut self.state, context.wall_time());
         self.unstored.clear();
         self.appended = 0;
-        let saved = match self.journal {
-            Journal::Discard => Ok(()),
-            _ => self.state.save(&mut *self.store),
-        };
+        let saved = self.journal.save(&self.state);
         self.check_stored(saved, context).map(|()| result)
     }
 
@@ -285,7 +295,7 @@ impl Framework {
             return self.change(context, |_, _| ());
         }
         let entries = std::mem::take(&mut self.unstored);
-        let stored = self.state.record(&entries, &self.journal, &mut *self.store);
+        let stored = self.journal.record(&self.state, &entries);
         self.check_stored(stored, context)
     }
 
@@ -351,6 +361,9 @@ impl Framework {
         let now = context.wall_time();
         let has_changed = self.state.advance(self.unreachable_timeout, now);
         if has_changed && self.change(context, |_, _| ()).is_none() {
+            return;
+        }
+        if self.refuse_repeat(context) {
             return;
         }
         self.tally.send_replace(self.state.tally());

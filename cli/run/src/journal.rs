@@ -9,7 +9,7 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use daemon::store::{Store, StoreError};
+use daemon::store::{FileStore, Store, StoreError};
 use serde::{Deserialize, Serialize};
 
 use crate::commands::Commands;
@@ -28,9 +28,6 @@ pub struct State {
     pub tasks: Tasks,
     /// The commands and their results.
     pub plan: Commands,
-    /// The task that has ended last in this process, to find its sandbox.
-    #[serde(skip)]
-    pub(crate) last_task: Option<messages::v1::Task>,
 }
 
 /// A change of the state, as it is appended.
@@ -51,9 +48,9 @@ pub(crate) enum Entry {
 /// The way in which a framework stores the launches and ends of tasks.
 pub(crate) enum Journal {
     /// With the whole state.
-    Rewrite,
-    /// At the end of this file, which is that of the store.
-    Append(PathBuf),
+    Rewrite(Box<dyn Store>),
+    /// At the end of the store's file, which has this path.
+    Append(FileStore, PathBuf),
     /// Not at all, since no later process continues the framework.
     Discard,
 }
@@ -101,23 +98,37 @@ impl State {
         let text = serde_json::to_vec(self);
         store.save(&text.map_err(|error| StoreError::Unwritable(error.to_string()))?)
     }
+}
 
-    /// Stores changes that were made already.
-    pub(crate) fn record(
-        &self,
-        entries: &[Entry],
-        journal: &Journal,
-        store: &mut dyn Store,
-    ) -> Result<(), StoreError> {
-        match journal {
+impl Journal {
+    /// Reads the stored state.
+    pub(crate) fn load(&self) -> Result<State, StoreError> {
+        match self {
+            Self::Rewrite(store) => State::load(&**store),
+            Self::Append(store, _) => State::load(store),
+            Self::Discard => Ok(State::default()),
+        }
+    }
+
+    /// Stores a whole state.
+    pub(crate) fn save(&mut self, state: &State) -> Result<(), StoreError> {
+        match self {
+            Self::Rewrite(store) => state.save(&mut **store),
+            Self::Append(store, _) => state.save(store),
+            Self::Discard => Ok(()),
+        }
+    }
+
+    /// Stores changes that the state has already.
+    pub(crate) fn record(&mut self, state: &State, entries: &[Entry]) -> Result<(), StoreError> {
+        match self {
             _ if entries.is_empty() => Ok(()),
-            Journal::Rewrite => self.save(store),
-            Journal::Append(path) => append(path, entries).map_err(|error| StoreError::File {
+            Self::Append(_, path) => append(path, entries).map_err(|error| StoreError::File {
                 what: "write",
                 path: path.clone(),
                 error,
             }),
-            Journal::Discard => Ok(()),
+            Self::Rewrite(_) | Self::Discard => self.save(state),
         }
     }
 }
@@ -135,7 +146,6 @@ fn append(path: &Path, entries: &[Entry]) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use daemon::store::FileStore;
     use messages::v1::Offer;
 
     use super::*;
@@ -168,13 +178,12 @@ mod tests {
             time,
             circumstances: None,
         });
-        state
-            .record(&entries, &Journal::Append(path.clone()), &mut store)
-            .unwrap();
+        let mut journal = Journal::Append(store, path.clone());
+        journal.record(&state, &entries).unwrap();
         let mut file = File::options().append(true).open(&path).unwrap();
         file.write_all(b"\n{\"Ended\":{\"id\":").unwrap();
 
-        let loaded = State::load(&store).unwrap();
+        let loaded = journal.load().unwrap();
         assert_eq!(loaded.tasks, state.tasks);
         assert_eq!(loaded.plan.table(), state.plan.table());
     }

@@ -124,7 +124,7 @@ impl AgentClient {
         })
     }
 
-    /// Makes a call that consists of records. It ends when the sender is dropped.
+    /// Makes a call that consists of records. It ends when the sender is dropped, and the sender closes when the call fails.
     pub fn upload(&self) -> mpsc::Sender<Call> {
         let (calls, mut waiting) = mpsc::channel::<Call>(MAX_WAITING);
         let (records, body) = mpsc::channel(MAX_WAITING);
@@ -132,17 +132,18 @@ impl AgentClient {
         let headers = request.headers_mut();
         headers.insert(MESSAGE_CONTENT_TYPE, PROTOBUF);
         let (client, endpoint) = (self.client.clone(), self.endpoint.clone());
-        tokio::task::spawn_local(async move {
-            // The command's output tells if this fails.
-            let _ = client.upload(&endpoint, request).await;
-        });
-        tokio::task::spawn_local(async move {
+        let encode = async move {
             while let Some(call) = waiting.recv().await {
                 let record = recordio::encode(&binary::encode(&call));
                 if records.send(record.into()).await.is_err() {
                     return;
                 }
             }
+        };
+        let encoding = tokio::task::spawn_local(encode);
+        tokio::task::spawn_local(async move {
+            let _ = client.upload(&endpoint, request).await;
+            encoding.abort();
         });
         calls
     }

@@ -96,18 +96,9 @@ pub struct Commands {
     launch: Launch,
     #[serde(skip)]
     phase: Phase,
-    /// The settings of a host in a terminal.
-    #[serde(skip)]
-    pub terminal: Terminal,
-}
-
-/// The settings of `mesos run` that concern no task.
-#[derive(Debug, Clone, Default, PartialEq)]
-pub struct Terminal {
     /// The flags that the commands in the report need.
+    #[serde(skip)]
     pub hints: Hints,
-    /// `--only-output`.
-    pub shows_only_output: bool,
 }
 
 /// The life of a batch in one process.
@@ -218,6 +209,16 @@ impl Commands {
         record
             .task()
             .filter(|_| self.workdir.is_none() && record.exit().is_some())
+    }
+
+    /// Returns the last task of its first command, once that has a result.
+    pub fn first_task(&self) -> Option<v1::Task> {
+        self.jobs.first()?.record(self.name(0))?.task()
+    }
+
+    /// Returns the exit code of its first command, as a shell would report it.
+    pub fn first_exit_code(&self) -> Option<u8> {
+        self.jobs.first()?.result.as_ref()?.exit_code()
     }
 
     /// Returns the results that it has not returned before, including the stored ones.

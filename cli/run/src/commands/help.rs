@@ -39,12 +39,13 @@ const GROUPS: [(&str, &str); 7] = [
 const TAIL: &str = "
 Examples:
   mesos run --cpus=2 --mem=1GB 'make test'
-  mesos run --only-output 'tar -c /etc/mesos' > settings.tar
+  mesos run 'tar -c /etc/mesos' > settings.tar
   mesos run --each-line=list --workdir=. --output=out --keep-order 'wc -l {}'
   mesos run --array=1-1000 --state=batch.state --attempts=3 'simulate {}'
   mesos run --detach --name=fit --array=1-1000 --file=fit.py --collect=fit.csv './fit.py {}'
 
-The exit status is 0 if all commands have finished, and 2 if one has not.
+A single command has the input, output and exit status of `mesos run`, as with ssh.
+For a list, the exit status is 0 if all commands have finished, and 2 if one has not.
 ";
 
 const SUBMIT_HEAD: &str = "\

@@ -8,12 +8,43 @@ use std::path::Path;
 use daemon::flags::Flags;
 use daemon::text_file::{LineError, TextFile};
 use scheduler_batch::api::{MAX_COMMANDS, MAX_LIST_BYTES};
+use scheduler_batch::definition::Size;
 
 /// Maximum size of the file of an attached batch.
-const MAX_FILE_BYTES: usize = 256 << 20;
+const MAX_FILE_BYTES: usize = 128 << 20;
 
-/// The same for a detached batch. In UTF-16, a file has twice the size of its list.
+/// Maximum memory for the commands of an attached batch. The process then stays below 1 GB.
+const MAX_MEMORY_BYTES: usize = 800_000_000;
+
+/// The same with `--state`, which is in memory a second time while it is read or written.
+const MAX_STORED_MEMORY_BYTES: usize = 500_000_000;
+
+/// Memory of a command, without its text.
+const COMMAND_BYTES: usize = 300;
+
+/// Maximum size of the file of a detached batch. In UTF-16, a file has twice the size of its list.
 const MAX_DETACHED_FILE_BYTES: usize = 2 * MAX_LIST_BYTES;
+
+/// The error that the commands of an attached batch would take too much memory.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "These {0} commands would take too much memory. Split the list, or move a long command into a script for --file"
+)]
+pub(super) struct ListTooLarge(usize);
+
+/// Refuses a list of an attached batch before its commands are made.
+pub(super) fn check_memory(size: Size, has_state: bool) -> Result<(), ListTooLarge> {
+    let limit = if has_state {
+        MAX_STORED_MEMORY_BYTES
+    } else {
+        MAX_MEMORY_BYTES
+    };
+    let needed = (size.commands.saturating_mul(COMMAND_BYTES)).saturating_add(size.bytes);
+    if needed > limit {
+        return Err(ListTooLarge(size.commands));
+    }
+    Ok(())
+}
 
 /// A file that is not read yet.
 pub(super) struct ListFile<'a> {
@@ -54,9 +85,15 @@ impl<'a> ListFile<'a> {
     ) -> Result<Vec<String>, String> {
         let parsed = self.decode().and_then(|file| {
             let commands = file.raw_lines().filter(|line| is_command(line.text));
-            if self.is_detached && commands.count() > MAX_COMMANDS {
+            let commands = commands.count();
+            if self.is_detached && commands > MAX_COMMANDS {
                 return Err(self.too_large());
             }
+            let size = Size {
+                commands,
+                ..Size::default()
+            };
+            check_memory(size, false).map_err(io::Error::other)?;
             Ok(parse(&file)?)
         });
         parsed.map_err(|error| format!("Can't read '{}': {error}", self.path.display()))

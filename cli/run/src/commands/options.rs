@@ -14,7 +14,7 @@ use scheduler_batch::definition::{CommandList, Settings, Variables};
 use scheduler_batch::template::{INPUT_VARIABLE, PLACEHOLDER, Template, check_placeholders};
 use scheduler_core::spec::units::megabytes;
 
-use super::list_file::ListFile;
+use super::list_file::{ListFile, check_memory};
 use super::{Commands, scripts, words};
 use crate::flags::duration;
 use crate::program::caution;
@@ -22,6 +22,9 @@ use crate::shell;
 
 /// Maximum size of a line of `--each-line`. Linux takes 128 kB for a variable with its name.
 const MAX_INPUT_BYTES: usize = 100_000;
+
+/// The flags that give a list of commands.
+const LIST_FLAGS: [&str; 3] = ["commands", "each_line", "array"];
 
 pub(super) const FLAGS: &[Flag] = &[
     Flag::path(
@@ -143,19 +146,19 @@ pub(super) const FLAGS: &[Flag] = &[
     ),
     Flag::bool(
         "follow",
-        "Print the output of the one command as it comes, and the report after it. By\n\
-         default, if the standard output is a terminal.",
+        "Print the output of the one command as it comes. That is the default, unless a\n\
+         file or pipe gets the output of a command with --attempts or --preemptible.",
     ),
     Flag::bool(
         "only_output",
-        "Print nothing but the output of the one command, byte for byte.",
+        "Leave out the report if the one command succeeds.",
     ),
     Flag::bool(
         "preemptible",
         "Let the master kill a command when a service or job needs its room. The command\n\
-         then runs again, which costs no attempt.",
-    )
-    .default("true"),
+         then runs again, which costs no attempt. By default, all but a single attached\n\
+         command are preemptible.",
+    ),
     Flag::text(
         "grace",
         "Time from SIGTERM to SIGKILL when a command is preempted or killed, such as 30s.\n\
@@ -168,15 +171,26 @@ pub(super) const FLAGS: &[Flag] = &[
     ),
 ];
 
+/// Returns whether the flags ask for a single attached command. A list is a batch whatever its length, so that scripts can
+/// rely on its report and exit status.
+pub(crate) fn is_single(flags: &Flags) -> bool {
+    let has_list = LIST_FLAGS.iter().any(|name| flags.is_given(name));
+    let is_detached = is_set(flags, "detach") || is_set(flags, "script");
+    !is_detached && (!has_list || is_set(flags, "follow") || is_set(flags, "only_output"))
+}
+
+fn is_set(flags: &Flags, name: &str) -> bool {
+    matches!(flags.get(name), Ok(Some(true)))
+}
+
 /// Applies the flags to a plan. Its commands are read only once, since they may come from a pipe.
 pub(crate) fn apply(plan: &mut Commands, flags: &Flags) -> Result<(), Box<dyn Error>> {
     let mut settings = read_settings(flags, plan.settings())?;
     let mut shown = flags.shown();
-    plan.terminal.hints = Hints {
+    plan.hints = Hints {
         master: shown.remove("master"),
         log: shown.remove("log"),
     };
-    plan.terminal.shows_only_output = flags.get::<Option<bool>>("only_output")?.unwrap_or(false);
     if plan.has_list() {
         plan.configure(settings);
         return Ok(());
@@ -186,10 +200,15 @@ pub(crate) fn apply(plan: &mut Commands, flags: &Flags) -> Result<(), Box<dyn Er
         return Err("--retry-failed needs the --state of the earlier run".into());
     }
     let list = read_list(flags, &mut settings, plan.first_command())?;
-    if plan.terminal.shows_only_output && list.size()?.commands > 1 {
+    let size = list.size()?;
+    // A batch that has begun goes on.
+    if plan.count() == 0 {
+        check_memory(size, flags.is_given("state"))?;
+    }
+    if is_set(flags, "only_output") && size.commands > 1 {
         return Err("--only-output is for one command. Collect the output of many by --output=DIR --keep-order".into());
     }
-    if flags.get::<Option<bool>>("follow")? == Some(true) && list.size()?.commands > 1 {
+    if is_set(flags, "follow") && size.commands > 1 {
         return Err(
             "--follow is for one command. For many, run `mesos logs NAME --follow` beside them"
                 .into(),
@@ -222,7 +241,9 @@ pub(crate) fn read_settings(flags: &Flags, base: &Settings) -> Result<Settings, 
         at_most: flags.get("at_most")?,
         max_failures: flags.get("max_failures")?,
         timeout: duration(flags, "timeout")?,
-        forbids_preemption: !flags.get::<bool>("preemptible")?,
+        forbids_preemption: !flags
+            .get::<Option<bool>>("preemptible")?
+            .unwrap_or(!is_single(flags)),
         grace: duration(flags, "grace")?,
         shell: flags.get("shell")?,
         shares_executors: flags.get("share_executors")?,
@@ -258,8 +279,12 @@ pub(crate) fn read_list(
     stored: Option<&str>,
 ) -> Result<CommandList, Box<dyn Error>> {
     const USAGE: &str = "Give either a command, or a file of --commands. See `mesos run --help`";
-    let sources = ["commands", "each_line", "array"];
-    if sources.iter().filter(|it| flags.is_given(it)).count() > 1 {
+    if LIST_FLAGS
+        .iter()
+        .filter(|name| flags.is_given(name))
+        .count()
+        > 1
+    {
         return Err("Give only one of --commands, --each-line and --array".into());
     }
     let words = flags.rest();

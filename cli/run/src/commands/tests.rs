@@ -150,6 +150,23 @@ fn names(tasks: &[TaskInfo]) -> Vec<&str> {
 }
 
 #[test]
+fn only_a_single_attached_command_is_not_preemptible_by_default() {
+    for (arguments, is_forbidden) in [
+        (&["true"][..], true),
+        (&["--preemptible", "true"], false),
+        (&["--detach", "true"], false),
+        (&["--array=1", "echo {}"], false),
+    ] {
+        let plan = Batch::start(arguments).state.plan;
+        assert_eq!(
+            plan.settings().forbids_preemption,
+            is_forbidden,
+            "{arguments:?}"
+        );
+    }
+}
+
+#[test]
 fn only_its_own_failure_costs_a_command_an_attempt() {
     use TaskState::{TaskDropped, TaskError, TaskFailed, TaskGone, TaskKilled};
     let (repeats, crashes) = (MAX_REPEATS as usize, MAX_CRASHES as usize);

@@ -30,23 +30,6 @@ pub(super) fn command(flags: &Flags, stored: Option<&str>) -> Result<String, Str
     }
 }
 
-/// Refuses a `--` after the program, which the parser of flags has removed from the program's arguments.
-pub(crate) fn check_dashes(
-    flags: &Flags,
-    mut command_line: impl Iterator<Item = String>,
-) -> Result<(), String> {
-    match flags.rest().first() {
-        Some(program)
-            if !flags.is_rest_verbatim() && command_line.any(|word| word.trim() == "--") =>
-        {
-            Err(format!(
-                "The -- may be meant for Mesos or for {program}. Write -- before {program}, which then gets all further words as they are"
-            ))
-        }
-        _ => Ok(()),
-    }
-}
-
 /// Refuses a first word that was meant as a flag. No shell would run it.
 fn check_first_word(words: &[String]) -> Result<(), String> {
     let Some(first) = words.first().filter(|word| word.starts_with('-')) else {
@@ -162,6 +145,7 @@ mod tests {
             (&["rm", "old notes.txt"], "rm 'old notes.txt'"),
             (&["find", "-name", "*.tmp"], "find -name '*.tmp'"),
             (&["echo", "x>100", "a$"], "echo 'x>100' 'a$'"),
+            (&["rm", "--", "-r", "--log"], "rm -- -r --log"),
             (&["--", "a", "|", "--log=b"], "a '|' --log=b"),
         ] {
             assert_eq!(read(words, None).unwrap(), expected);

@@ -1,7 +1,7 @@
 //! The framework's reactions to the events of its master.
 
 use actors::scheduler_driver::{Refusal, SchedulerActor, SchedulerDriver};
-use messages::v1::{AgentId, FrameworkId, Offer, Task, TaskId, TaskState, TaskStatus};
+use messages::v1::{AgentId, FrameworkId, Offer, TaskId, TaskState, TaskStatus};
 use model::claims::ClaimReport;
 use model::task_state::TaskStateExt as _;
 use runtime::Context;
@@ -9,6 +9,7 @@ use scheduler_batch::{DETAILS_TIMEOUT, is_end_without_details};
 use tracing::{info, warn};
 
 use super::Framework;
+use crate::journal::Journal;
 
 impl SchedulerActor for Framework {
     fn driver(&mut self) -> &mut SchedulerDriver {
@@ -109,7 +110,10 @@ impl SchedulerActor for Framework {
         if let Some(over) = self.over.take() {
             let outcome = std::mem::replace(&mut self.outcome, Ok(()));
             self.records = None;
-            let _ = over.send(outcome.map(|()| self.state.clone()));
+            // A large state is not copied, and the empty one that stays behind must not be stored.
+            self.journal = Journal::Discard;
+            let state = std::mem::take(&mut self.state);
+            let _ = over.send(outcome.map(|()| state));
         }
         context.stop();
     }
@@ -120,16 +124,7 @@ impl Framework {
         if self.state.plan.task_updated(status) && self.change(context, |_, _| ()).is_none() {
             return;
         }
-        if status.state() == TaskState::TaskRunning && self.state.is_single() {
-            self.running.send_replace(Some(Task {
-                task_id: status.task_id.clone(),
-                framework_id: FrameworkId {
-                    value: self.state.id.clone().unwrap_or_default(),
-                },
-                agent_id: status.agent_id.clone().unwrap_or_default(),
-                ..Task::default()
-            }));
-        }
+        self.note_run(status);
         // Only ends are stored: the next process learns the other states by reconciliation.
         if let Some(end) = self.state.apply_update(status, context.wall_time()) {
             self.unstored.push(end);

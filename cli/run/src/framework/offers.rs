@@ -75,6 +75,9 @@ impl Framework {
     }
 
     pub(super) fn use_offers(&mut self, offers: Vec<Offer>, context: &mut Context<'_, Self>) {
+        if self.refuse_repeat(context) {
+            return;
+        }
         let too_small = self.too_small(&offers);
         let assigned =
             self.state
@@ -86,7 +89,15 @@ impl Framework {
         }
         self.throttle.has_launched = !assigned.launches.is_empty();
         self.report_waiting(assigned.waiting);
-        for (offer, infos) in assigned.launches {
+        for (offer, mut infos) in assigned.launches {
+            self.announce_repeat();
+            if let Some(replacement) = &self.script_replacement {
+                for command in infos.iter_mut().filter_map(|task| task.command.as_mut()) {
+                    command.value = Some(replacement(command.value()));
+                    command.shell = Some(true);
+                    command.arguments.clear();
+                }
+            }
             let timeout = if assigned.shared.contains(&offer) {
                 Duration::ZERO
             } else {

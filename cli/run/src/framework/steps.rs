@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use actors::scheduler_driver::Room;
-use messages::v1::{AgentId, FrameworkId, Offer, OfferId, Resource, TaskInfo, TaskStatus};
+use messages::v1::{Offer, OfferId, Resource, TaskInfo, TaskStatus};
 use model::Role;
 use tracing::warn;
 
@@ -25,7 +25,7 @@ pub(crate) struct Assignment {
 }
 
 impl State {
-    /// Returns whether the batch has only one command, whose output the program prints.
+    /// Returns whether the batch has only one command.
     pub(crate) const fn is_single(&self) -> bool {
         self.plan.count() == 1
     }
@@ -111,12 +111,6 @@ impl State {
         let framework = self.id.clone().unwrap_or_default();
         let circumstances = Circumstances::of(&end, status, &framework);
         self.plan.task_ended(&task, &end, &circumstances, time);
-        self.last_task = Some(messages::v1::Task {
-            task_id: status.task_id.clone(),
-            framework_id: FrameworkId { value: framework },
-            agent_id: AgentId { value: task.agent },
-            ..messages::v1::Task::default()
-        });
         let id = status.task_id.value.clone();
         Some(Entry::Ended {
             id,
@@ -152,7 +146,7 @@ impl Placement<'_> {
 mod tests {
     use std::collections::VecDeque;
 
-    use daemon::store::{FileStore, MemoryStore, Store as _};
+    use daemon::store::FileStore;
     use messages::v1::TaskState;
     use model::Resources;
 
@@ -169,8 +163,8 @@ mod tests {
         let now = Duration::ZERO;
         let texts = vec!["true".to_owned(); commands];
         state.plan.set(texts, Needs::default(), 1).unwrap();
-        state.save(&mut FileStore::open(&path).unwrap()).unwrap();
-        let (journal, mut rewritten) = (Journal::Append(path.clone()), MemoryStore::default());
+        let mut journal = Journal::Append(FileStore::open(&path).unwrap(), path.clone());
+        journal.save(&state).unwrap();
         let visits = Tasks::visits();
 
         let (mut running, mut slots) = (VecDeque::new(), commands / 2);
@@ -188,16 +182,14 @@ mod tests {
                 ..TaskStatus::default()
             };
             assigned.entries.extend(state.apply_update(&status, now));
-            state
-                .record(&assigned.entries, &journal, &mut rewritten)
-                .unwrap();
+            journal.record(&state, &assigned.entries).unwrap();
             // The rest of `Framework::proceed`.
             assert!(!state.advance(Duration::from_secs(1), now));
             assert_eq!(state.tasks.next_loss(now), None);
             state.plan.each_wanted(&state.tasks).next();
             slots = 1;
         }
-        assert!(state.plan.succeeded() && rewritten.load().unwrap().is_none());
+        assert!(state.plan.succeeded());
         (Tasks::visits() - visits, std::fs::read(path).unwrap().len())
     }
 

@@ -80,7 +80,7 @@ impl Program {
     /// environment. Arguments take precedence over the folders, and these over the environment. Reads the files of `file://` values.
     ///
     /// A value can follow its flag as `--name=value` or as `--name value`. Other arguments that don't
-    /// begin with `--`, and all after a lone `--`, go to [`Flags::rest`].
+    /// begin with `--`, and all after a lone `--`, go to [`Flags::rest`]. So does a `--` that follows one of them.
     ///
     /// Returns only the first error. [`Self::load_all`] has the better message for users.
     pub fn load(
@@ -104,7 +104,12 @@ impl Program {
         let mut args = args.into_iter().peekable();
         while let Some(arg) = args.next() {
             match arg.trim() {
-                "--" => break,
+                "--" if flags.rest.is_empty() => break,
+                // It belongs to the command that the other arguments form, as in `rm -- -r`.
+                "--" => {
+                    flags.rest.push(arg);
+                    break;
+                }
                 // They belong to the command that the other arguments form, as in `du -h`, unless that is in quotes.
                 "-h" | "--help" | "--version"
                     if !self.arguments.is_empty()
@@ -459,7 +464,7 @@ mod tests {
     fn parsing_ends_at_two_dashes() {
         let flags = run(&["a", "--port=1", "--", "--port=2", "b"], &[]);
         assert_eq!(flags.get::<u16>("port").unwrap(), 1);
-        assert_eq!(flags.rest(), ["a", "--port=2", "b"]);
+        assert_eq!(flags.rest(), ["a", "--", "--port=2", "b"]);
         assert!(!flags.is_rest_verbatim() && run(&["--", "a"], &[]).is_rest_verbatim());
     }
 

@@ -73,13 +73,13 @@ impl Commands {
         }
         // The master remembers the later ones.
         if let Some(index) = self.jobs.iter().rposition(Job::has_failed) {
-            let command = self.terminal.hints.command("why", &self.name(index));
+            let command = self.hints.command("why", &self.name(index));
             lines.push(format!("`{command}` shows why a command failed."));
         } else if let Some(index) = self.jobs.iter().rposition(Job::has_finished) {
-            let command = self.terminal.hints.command("logs", &self.name(index));
+            let command = self.hints.command("logs", &self.name(index));
             lines.push(format!("`{command}` shows the output of a command."));
         }
-        if total > REMEMBERED_TASKS && self.terminal.hints.log.is_none() {
+        if total > REMEMBERED_TASKS && self.hints.log.is_none() {
             lines.push(format!(
                 "Without --log, that works only for the last {REMEMBERED_TASKS} commands. The output \
                  of the others is on their hosts: run `find WORK_DIR -name 'NAME.*'` there."

@@ -184,6 +184,10 @@ fn bad_input_is_refused_before_a_master_is_asked() {
         assert_eq!(run.wait().code(), Some(1), "{flags}");
         assert!(run.printed().contains(error), "{}", run.printed());
     }
+    let long = format!("echo {{}} {}", "x".repeat(1000));
+    let mut run = mesos(&cluster, &["run", "--array=1-1000000", &long]);
+    assert_eq!(run.wait().code(), Some(1));
+    assert!(run.printed().contains("too much memory"));
     assert_eq!(fs::read_to_string(file).unwrap(), "true\n");
     assert_eq!(cluster.metric("master/frameworks_active"), 0.0);
 }
@@ -294,12 +298,7 @@ fn several_words_are_a_program_with_its_arguments() {
     assert_eq!(left, [true, true, false]);
 
     let mut failing = mesos(&cluster, &["run", "sh", "-c", "exit 3"]);
-    assert!(!failing.wait().success());
-    assert!(
-        failing.printed().contains("status 3"),
-        "{}",
-        failing.printed()
-    );
+    assert_eq!(failing.wait().code(), Some(3), "{}", failing.printed());
 }
 
 #[test]
@@ -335,7 +334,6 @@ fn the_habits_of_bash_and_gnu_parallel_work_or_are_reported() {
         (&["run", "true &> log"], "--shell=bash"),
         (&["run", "echo", "a", "--name=b"], "write -- before echo"),
         (&["run", "echo", "a", "|", "cat"], "'echo a | cat'"),
-        (&["run", "rm", "--", "-r", "out"], "Write -- before rm"),
         (&["run", "--cpu=1", "true"], "did you mean --cpus?"),
         (&["run", "--mem=much", "true"], "a size such as 2GB"),
         (

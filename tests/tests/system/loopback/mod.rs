@@ -29,6 +29,7 @@ mod refused_tasks;
 pub(crate) mod scheduler_api;
 pub(crate) mod shared_executors;
 pub(crate) mod shortages;
+mod single_command;
 pub(crate) mod tasks;
 mod teams;
 pub(crate) mod volumes;

@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::{Read as _, Write as _};
 use std::os::fd::OwnedFd;
+use std::path::Path;
 use std::process::{Child, Command};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -24,6 +25,10 @@ struct Terminal {
 
 impl Terminal {
     fn start(cluster: &Cluster, arguments: &[&str]) -> Self {
+        Self::start_program(cluster, &program("mesos"), arguments)
+    }
+
+    fn start_program(cluster: &Cluster, program: &Path, arguments: &[&str]) -> Self {
         let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
         let screen = openpt(flags).unwrap();
         unlockpt(&screen).unwrap();
@@ -37,7 +42,7 @@ impl Terminal {
         tcsetwinsize(&device, size).unwrap();
         let command = Command::new("setsid")
             .arg("--ctty")
-            .arg(program("mesos"))
+            .arg(program)
             .args(arguments)
             .env("MESOS_MASTER", cluster.address.to_string())
             .stdin(device.try_clone().unwrap())
@@ -102,6 +107,38 @@ fn a_watch_ends_with_q_or_a_signal_and_restores_the_terminal() {
         assert_eq!(terminal.command.wait().unwrap().code(), Some(status));
         assert!(terminal.edits_lines(), "{command} {key:?}");
     }
+}
+
+#[test]
+fn run_gives_a_shell_a_terminal_and_ends_with_its_status() {
+    let cluster = Cluster::start();
+    let mut terminal = Terminal::start(&cluster, &["run", "--env=WHO=me", "bash"]);
+    let keys = b"echo $WHO-$(stty size); exit 7\n";
+    terminal.screen.write_all(keys).unwrap();
+    terminal.read_until("me-50 80");
+    wait_for_end(Pid::from_child(&terminal.command).as_raw_pid());
+    assert_eq!(terminal.command.wait().unwrap().code(), Some(7));
+    assert!(terminal.edits_lines());
+}
+
+#[test]
+fn run_passes_typed_lines_on_and_is_not_stopped_in_the_background() {
+    let cluster = Cluster::start();
+    let mut terminal = Terminal::start(&cluster, &["run", "read word; echo got-$word"]);
+    terminal.screen.write_all(b"typed\n").unwrap();
+    terminal.read_until("got-typed");
+
+    let script =
+        r#"stty tostop; exec 2>&1; set -m; "$0" run 'cat; echo done' & wait $!; echo status-$?."#;
+    let mesos = program("mesos");
+    let arguments = ["-c", script, mesos.to_str().unwrap()];
+    let mut terminal = Terminal::start_program(&cluster, Path::new("bash"), &arguments);
+    terminal.screen.write_all(b"for the shell\n").unwrap();
+    let shown = terminal.read_until("status-") + &terminal.read_until(".");
+    assert!(
+        shown.contains("done\r\n") && shown.ends_with("status-0."),
+        "{shown}"
+    );
 }
 
 #[test]

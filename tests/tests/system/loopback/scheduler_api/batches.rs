@@ -57,7 +57,7 @@ fn files_go_out_and_results_come_back() {
     let again =
         "cd bin; for _ in 1 2; do mesos run --file=. --output=out 'test -e plot -a ! -e out'; done";
     check(&site, again, 0, &[]);
-    check(&site, "mesos run 'cat input'", 2, &["Give --file=input"]);
+    check(&site, "mesos run 'cat input'", 1, &["Give --file=input"]);
     for (flags, reason) in [
         ("--file=missing", "missing"),
         ("--file=large", "256 MB"),

@@ -120,11 +120,11 @@ fn a_follower_gets_each_byte_of_binary_output_through_rotations() {
 }
 
 #[test]
-fn run_follows_one_command_and_scripts_get_the_report_first() {
+fn run_follows_one_command_and_reports_after_it() {
     let site = ServiceCluster::start(25_300);
     let go = site.cluster.folder.path().join("go");
     let command = format!("echo first >&2; {}; echo last", until_exists(&go));
-    let (mut run, mut reader) = start(&site, &["run", "--follow", &command]);
+    let (mut run, mut reader) = start(&site, &["run", &command]);
     let mut first = String::new();
     reader.read_line(&mut first).unwrap();
     assert_eq!(first, "first\n");
@@ -138,7 +138,7 @@ fn run_follows_one_command_and_scripts_get_the_report_first() {
     assert_has(&rest, "finished");
 
     let piped = String::from_utf8(printed(&site, &["run", "echo hello"])).unwrap();
-    assert!(piped.ends_with("\nhello\n"), "{piped}");
+    assert!(piped.starts_with("hello\n"), "{piped}");
     assert_has(
         &site.mesos(1, "run --follow --array=1-2 true {}", ""),
         "is for one command",

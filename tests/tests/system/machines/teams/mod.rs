@@ -179,6 +179,7 @@ fn the_promises_hold_on_every_way_in() {
     broken.extend(look_from_tasks(ann, admin, agent));
     assert!(broken.is_empty(), "{}", broken.join("\n\n"));
 
+    run_with_input(ann);
     run_databases(ann);
     keep_to_quota_and_rules(ann, admin);
     confine_a_framework(Visit(laptop, "spark", BLOG));
@@ -235,6 +236,16 @@ fn look_from_tasks(ann: Visit<'_>, admin: Visit<'_>, agent: &Machine) -> Vec<Str
         .then(|| format!("{command}\n{printed}"))
     });
     idle.chain(broken).collect()
+}
+
+fn run_with_input(ann: Visit<'_>) {
+    for flags in ["", "--image=busybox"] {
+        ann.run(&format!("seq 3 | mesos run {flags} 'wc -l' | grep -x 3"));
+        let shell = format!("script -qec 'mesos run {flags} sh' /dev/null");
+        ann.run(&format!(
+            "(echo 'tty && exit 7' | {shell}; [ $? = 7 ]) || exit"
+        ));
+    }
 }
 
 fn run_databases(ann: Visit<'_>) {

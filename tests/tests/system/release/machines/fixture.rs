@@ -28,7 +28,8 @@ systemctl enable --now mesos-master mesos-agent
 <!-- wait until: mesos agents | grep -q active -->
 ```console
 $ mesos run 'echo on $(hostname)'
-…on NAME
+on NAME
+…
 ```
 <!-- copy: NAME from on (machine\d) -->
 <!-- on: 10.0.0.1 -->

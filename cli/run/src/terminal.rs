@@ -7,18 +7,20 @@ use rustix::termios::{OptionalActions, Termios, tcgetattr, tcgetwinsize, tcsetat
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// Shells report the end by a signal as this plus the signal's number.
-pub(crate) const SIGNAL_STATUS: i32 = 128;
+pub const SIGNAL_STATUS: i32 = 128;
 
 /// The size of a terminal, in characters.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Size {
-    pub(crate) columns: usize,
-    pub(crate) rows: usize,
+pub struct Size {
+    /// The width.
+    pub columns: usize,
+    /// The height.
+    pub rows: usize,
 }
 
 /// Returns the size of the standard output. Returns `None` for a pipe, a file, or a terminal that
 /// doesn't know its size.
-pub(crate) fn size() -> Option<Size> {
+pub fn size() -> Option<Size> {
     let size = tcgetwinsize(io::stdout()).ok()?;
     (size.ws_col > 0 && size.ws_row > 0).then(|| Size {
         columns: size.ws_col.into(),
@@ -27,11 +29,11 @@ pub(crate) fn size() -> Option<Size> {
 }
 
 /// Changed settings of the standard input. Dropping it restores them, and so does a panic.
-pub(crate) struct Mode(Termios);
+pub struct Mode(Termios);
 
 impl Mode {
     /// Changes the settings. Create [`EndingSignals`] first, or a signal leaves them changed.
-    pub(crate) fn enter(change: impl FnOnce(&mut Termios)) -> io::Result<Self> {
+    pub fn enter(change: impl FnOnce(&mut Termios)) -> io::Result<Self> {
         let before = tcgetattr(io::stdin())?;
         let mut changed = before.clone();
         change(&mut changed);
@@ -57,10 +59,11 @@ fn restore(settings: &Termios) {
 }
 
 /// The signals that ask a process to end. Once this was created, they no longer end it by themselves.
-pub(crate) struct EndingSignals(Vec<(SignalKind, Signal)>);
+pub struct EndingSignals(Vec<(SignalKind, Signal)>);
 
 impl EndingSignals {
-    pub(crate) fn catch() -> io::Result<Self> {
+    /// Installs their handlers.
+    pub fn catch() -> io::Result<Self> {
         let kinds = [
             SignalKind::hangup(),
             SignalKind::interrupt(),
@@ -72,7 +75,7 @@ impl EndingSignals {
     }
 
     /// Waits for one of them, and returns the exit status that stands for it.
-    pub(crate) async fn exit_status(&mut self) -> i32 {
+    pub async fn exit_status(&mut self) -> i32 {
         let waits = self.0.iter_mut().map(|(kind, signal)| {
             Box::pin(async move {
                 signal.recv().await;
