@@ -24,7 +24,7 @@ const AGENT_PORT: u16 = 5051;
 /// Programs of busybox that tasks use.
 const COMMANDS: &[&str] = &[
     "cat", "echo", "env", "false", "head", "httpd", "mkdir", "nc", "sh", "sleep", "tail", "test",
-    "touch", "true", "wget", "dd", "grep", "stty",
+    "touch", "true", "wget", "dd", "grep", "stty", "mkfifo", "wc",
 ];
 
 /// A Docker engine, a master and an agent. Dropping it removes them with all containers.
@@ -251,6 +251,13 @@ impl DockerCluster {
             work()
         };
         thread::scope(|scope| scope.spawn(entering).join().unwrap())
+    }
+
+    /// Returns the command `mesos` for this cluster.
+    pub fn mesos(&self) -> Command {
+        let mut command = Command::new(program("mesos"));
+        command.env("MESOS_MASTER", format!("{}:{MASTER_PORT}", self.ip()));
+        command
     }
 
     /// Starts a task or task group, given as JSON, by `mesos-execute`.

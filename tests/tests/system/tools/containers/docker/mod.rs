@@ -6,13 +6,14 @@ mod settings;
 mod volumes;
 
 use std::fs::{self, Permissions};
+use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use serde_json::{Value, json};
 use tests::docker::DockerCluster;
 use tests::http::get;
-use tests::process::program;
+use tests::process::{Process, program};
 
 /// Returns a task that runs a shell command in a container.
 fn task(command: &str, docker: Value) -> Value {
@@ -222,6 +223,19 @@ fn a_task_with_its_own_network_is_checked_until_it_fails() {
     ]);
     running.wait_for_line("TASK_KILLED");
     running.wait();
+}
+
+#[test]
+fn a_single_command_in_docker_gets_its_input() {
+    let cluster = DockerCluster::start(&[]);
+    let script = "read word; echo got-$word; exit 3";
+    let mut mesos = cluster.mesos();
+    let (mut run, mut input) =
+        Process::start_with_input(mesos.args(["run", "--image=busybox", script]));
+    input.write_all(b"input\n").unwrap();
+    assert_eq!(run.wait().code(), Some(3), "{}", run.printed());
+    run.wait_for_line("got-input");
+    assert_ne!(cluster.engine.container_of("command-1.1"), "");
 }
 
 #[test]
