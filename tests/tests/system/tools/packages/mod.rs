@@ -118,8 +118,8 @@ END
     );
 }
 
-/// Starts a daemon in a system with the package and these files. Returns its flags.
-fn flags(daemon: &str, port: u16, files: &[(&str, &str)]) -> Value {
+/// Starts a daemon in a system with the package and these files. Returns its flags, which it must serve at `address`.
+fn flags(daemon: &str, address: &str, files: &[(&str, &str)]) -> Value {
     let system = system();
     run(
         r#"dpkg-deb -x target/packages/mesos_*.deb "$folder""#,
@@ -134,9 +134,11 @@ fn flags(daemon: &str, port: u16, files: &[(&str, &str)]) -> Value {
         &format!(
             r#"unshare --net --mount --pid --fork --kill-child bash -c '
               ip link set lo up
+              ip address add 10.0.0.1/24 dev lo
+              ip route add default dev lo src 10.0.0.1
               mount -t proc proc "$folder/proc"
               chroot "$folder" mesos-init-wrapper {daemon} > "$folder/log" 2>&1 &
-              curl --silent --fail --retry 30 --retry-delay 1 --retry-all-errors 127.0.0.1:{port}/flags ||
+              curl --silent --fail --retry 30 --retry-delay 1 --retry-all-errors --noproxy "*" {address}/flags ||
                 cat "$folder/log"'"#
         ),
         system.path(),
@@ -151,7 +153,7 @@ fn the_configuration_of_apache_mesos_is_understood() {
     require_tools();
     let agent = flags(
         "slave",
-        5052,
+        "127.0.0.1:5052",
         &[
             (
                 "etc/default/mesos",
@@ -191,7 +193,7 @@ fn a_master_is_configured_for_several_machines() {
     require_tools();
     let master = flags(
         "master",
-        5060,
+        "10.0.0.1:5060",
         &[
             ("etc/mesos/zk", "zk://user:password@127.0.0.1:2181/mesos\n"),
             (
