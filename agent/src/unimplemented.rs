@@ -22,12 +22,8 @@ const XFS: &str = "There are no quotas by XFS. Use the isolator disk/du.";
 const IP6: &str = "The statuses of tasks have no IPv6 address of the agent.";
 
 pub(crate) const FLAGS: &[Flag] = &[
-    missing_protection("authenticatee", ONLY_CRAM_MD5)
-        .default("crammd5")
-        .tolerating_variable(),
-    missing_protection("authorizer", ONLY_LOCAL)
-        .default("local")
-        .tolerating_variable(),
+    missing_protection("authenticatee", ONLY_CRAM_MD5).default("crammd5"),
+    missing_protection("authorizer", ONLY_LOCAL).default("local"),
     needless(
         "agent_subsystems",
         Text,

@@ -312,7 +312,7 @@ fn arguments() -> Vec<OsString> {
 
 /// Returns a client with the credentials in the environment.
 fn connect(master: &str) -> Result<Cluster, Box<dyn Error>> {
-    let login = Login::new(None, None)?;
+    let login = Login::of_command(None, None)?;
     Ok(Cluster::new(master, login.authorization).for_command(note))
 }
 

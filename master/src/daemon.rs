@@ -187,7 +187,7 @@ pub async fn start(
         .whitelist
         .map(|path| Whitelist::new(path, node.pid(allocator_id.clone()), node.metrics()));
     let allocator_config = master_core::allocator::Config {
-        whitelist: whitelist.as_ref().and_then(Whitelist::hosts),
+        whitelist: whitelist.as_ref().map(Whitelist::hosts),
         ..options.allocator
     };
     let allocator = node.spawn(

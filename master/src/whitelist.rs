@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read as _};
+use std::mem;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -24,8 +25,9 @@ type Hosts = BTreeSet<String>;
 pub(crate) struct Whitelist {
     path: PathBuf,
     allocator: Pid,
-    /// The hosts in use. `None` until the file could be opened.
-    hosts: Option<Hosts>,
+    /// The hosts in use. There are none until the file could be read.
+    hosts: Hosts,
+    was_read: bool,
     /// The reason why the last read failed, so that it is logged only once.
     error: Option<String>,
     damaged: Gauge,
@@ -37,7 +39,8 @@ impl Whitelist {
         let mut whitelist = Self {
             path,
             allocator,
-            hosts: None,
+            hosts: Hosts::new(),
+            was_read: false,
             error: None,
             damaged: metrics.gauge("daemon/whitelist_damaged"),
         };
@@ -45,8 +48,8 @@ impl Whitelist {
         whitelist
     }
 
-    /// Returns the hosts whose agents may be offered, or `None` for all.
-    pub(crate) fn hosts(&self) -> Option<Hosts> {
+    /// Returns the hosts whose agents may be offered.
+    pub(crate) fn hosts(&self) -> Hosts {
         self.hosts.clone()
     }
 
@@ -54,9 +57,8 @@ impl Whitelist {
         context.after(READ_INTERVAL, Self::watch);
         let former = self.hosts();
         self.reload();
-        if self.hosts != former
-            && let Some(hosts) = self.hosts()
-        {
+        if self.hosts != former {
+            let hosts = self.hosts();
             context.send_local(&self.allocator, UpdateWhitelist { hosts });
         }
     }
@@ -72,7 +74,8 @@ impl Whitelist {
     }
 
     fn use_hosts(&mut self, hosts: Hosts) {
-        if self.error.take().is_none() && self.hosts.as_ref() == Some(&hosts) {
+        let was_read = mem::replace(&mut self.was_read, true);
+        if self.error.take().is_none() && was_read && self.hosts == hosts {
             return;
         }
         let path = self.path.display();
@@ -84,21 +87,16 @@ impl Whitelist {
         if let Some(line) = hosts.iter().find(is_list) {
             warn!("--whitelist={path}: '{line}' matches no agent. Put one host name on each line");
         }
-        self.hosts = Some(hosts);
+        self.hosts = hosts;
     }
 
     fn report(&mut self, error: &io::Error) {
-        // Apache Mesos offers all agents until it can open the file. One with a bad line restricts
-        // them there, so it must not allow all of them here.
-        if error.kind() == io::ErrorKind::InvalidData {
-            self.hosts.get_or_insert_default();
-        }
         let reason = error.to_string();
         if self.error.as_ref() != Some(&reason) {
-            let consequence = match &self.hosts {
-                None => "all agents are offered",
-                Some(hosts) if hosts.is_empty() => "no agent is offered",
-                Some(_) => "its former content stays in use",
+            let consequence = if self.hosts.is_empty() {
+                "no agent is offered"
+            } else {
+                "its former content stays in use"
             };
             let path = self.path.display();
             warn!("cannot read --whitelist={path}: {reason}. Until that is fixed, {consequence}");
@@ -149,11 +147,14 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("whitelist");
         let mut whitelist = start(&path);
-        assert_eq!((whitelist.hosts(), whitelist.damaged.get()), (None, 1.0));
+        assert_eq!(
+            (whitelist.hosts(), whitelist.damaged.get()),
+            (Hosts::new(), 1.0)
+        );
 
         fs::write(&path, "\u{feff}a\r\n\r\n# retired\r\n b # new\r\n").unwrap();
         whitelist.reload();
-        let both = Some(["a".to_owned(), "b".to_owned()].into());
+        let both = Hosts::from(["a".to_owned(), "b".to_owned()]);
         assert_eq!((&whitelist.hosts, whitelist.damaged.get()), (&both, 0.0));
 
         fs::write(&path, "\"a").unwrap();
@@ -169,7 +170,7 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         for content in ["", "# none\n", "a\n\"b\n"] {
             fs::write(file.path(), content).unwrap();
-            assert_eq!(start(file.path()).hosts, Some(Hosts::new()), "{content}");
+            assert_eq!(start(file.path()).hosts, Hosts::new(), "{content}");
         }
     }
 }

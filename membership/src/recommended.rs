@@ -7,8 +7,6 @@ pub const DISK_RESERVE: &str = "2GB";
 
 /// The isolator that keeps the root of an image from being root of the machine.
 pub const CONFINEMENT: &str = "docker/confinement";
-/// The isolator that gives tasks a home and a `/tmp` of their own.
-const HOME: &str = "filesystem/home";
 
 /// The isolators, each with the protection that a user would miss without it.
 pub const ISOLATORS: [(&str, Option<&str>); 12] = [
@@ -23,7 +21,7 @@ pub const ISOLATORS: [(&str, Option<&str>); 12] = [
     (CONFINEMENT, Some("confined images")),
     ("network/low_ports", None),
     ("volume/owner", None),
-    (HOME, Some("a private /tmp")),
+    ("filesystem/home", Some("a private /tmp")),
 ];
 
 /// The daemon that reads a setting.
@@ -51,15 +49,13 @@ pub struct Setting {
 /// Returns the settings of a cluster that has adopted some of the [`defaults`].
 pub fn settings(is_adopted: impl Fn(NewDefault) -> bool) -> Vec<Setting> {
     use Daemon::{Agent, Master, Scheduler};
-    let isolators: Vec<&str> = (ISOLATORS.iter().map(|(name, _)| *name))
-        .filter(|name| *name != HOME || is_adopted(defaults::TASK_HOMES))
-        .collect();
-    let isolation = isolators.join(",");
+    let isolation = ISOLATORS.map(|(name, _)| name).join(",");
     let always = [
         // An agent that misses five pings is unreachable, so a dead host's tasks move after 15 to 18 seconds.
         (Master, "agent_ping_timeout", "3secs"),
         (Master, "max_agent_ping_timeouts", "5"),
         (Master, "agent_restart_timeout", "2mins"),
+        (Agent, "cgroups_limit_swap", "true"),
         (Agent, "cgroups_pids_limit", "4096"),
         (Agent, "enforce_container_disk_quota", "true"),
         (Agent, "image_providers", "docker"),

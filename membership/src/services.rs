@@ -60,9 +60,6 @@ impl Service {
         ];
         if of_master.iter().any(|it| it.name == default) {
             &[Self::Master]
-        } else if default == defaults::PRIVATE_VALUES.name {
-            // All daemons follow changes of their rules.
-            &[]
         } else {
             &[Self::Scheduler, Self::Agent]
         }

@@ -12,11 +12,7 @@ use crate::teams::{PROXY_USER, Teams, id, role, rules, user};
 pub(crate) fn files(grant: &Grant) -> [File; 3] {
     let teams = &grant.teams;
     let mut rules = rules(teams, &grant.acts_as, &grant.unix_users);
-    if let Some(rules) = rules.as_object_mut()
-        && grant
-            .defaults
-            .contains(crate::defaults::PRIVATE_VALUES.name)
-    {
+    if let Some(rules) = rules.as_object_mut() {
         rules.insert("private_values".to_owned(), true.into());
     }
     let by_group = |value: fn(&str) -> String| {

@@ -94,7 +94,7 @@ pub(crate) fn ignored_fields(
         })
     };
     let container = container_of(config, executor);
-    let mut ignored = of_container(container, Nesting::outermost(executor, tasks));
+    let mut ignored = of_container(container, Nesting::outermost(executor));
     let empty_secret = |field, command| {
         let reason = "there is no secret resolver, so a variable with a reference is empty";
         unresolved_secret(command).map(|_| Ignored { field, reason })

@@ -200,13 +200,22 @@ impl Snapshot {
 
     /// Returns the state with only the executors whose containers a client may see.
     pub fn with_containers_for(self: &Arc<Self>, viewer: Viewer<'_>) -> Arc<Self> {
-        if viewer.may_all(&[Action::ViewContainers]) {
+        if viewer.may_all(&[Action::ViewContainers])
+            && viewer.acls.shows_all_values(viewer.principal)
+        {
             return Arc::clone(self);
         }
         let state = self.state.select(|framework| {
             let user = &framework.info.user;
-            let sees = |it: &Arc<Executor>| viewer.may_see(Action::ViewContainers, it.owner(user));
-            Some(select(framework, |it| sees(it).then(|| Arc::clone(it))))
+            Some(select(framework, |executor| {
+                let owner = executor.owner(user);
+                let mut visible = (viewer.may_see(Action::ViewContainers, owner))
+                    .then(|| Arc::clone(executor))?;
+                if !viewer.reads_values(owner) {
+                    Arc::make_mut(&mut Arc::make_mut(&mut visible).info).hide_values();
+                }
+                Some(visible)
+            }))
         });
         Arc::new(Self {
             state,

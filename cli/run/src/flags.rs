@@ -117,7 +117,7 @@ impl Common {
             Some(_) => duration(flags, "failover_timeout")?.unwrap_or_default(),
             None => RECONNECTION_TIMEOUT,
         };
-        let login = Login::new(flags.get("principal")?, flags.get("secret")?)?;
+        let login = Login::of_command(flags.get("principal")?, flags.get("secret")?)?;
         let transport = transport(flags, &login)?;
         let capabilities = [Type::PartitionAware, Type::ReservationRefinement];
         let name: Option<String> = flags.get("name")?;

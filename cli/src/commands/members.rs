@@ -217,7 +217,7 @@ async fn set_name(name: String, is_certified: bool) -> Result<(), Box<dyn Error>
 
 /// Lists or adopts the settings that new clusters have.
 #[derive(Debug, Args)]
-#[command(after_help = "Example: mesos defaults --adopt=task-homes")]
+#[command(after_help = "Example: mesos defaults --adopt=preemption")]
 pub(crate) struct Defaults {
     /// Gives this setting to all machines, for good. The daemons that read it restart, and tasks go on.
     #[arg(long, value_name = "NAME")]

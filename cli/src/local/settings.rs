@@ -105,6 +105,9 @@ fn keep_supported_isolators(
     for (reason, effects) in missing {
         say(&format!("Not available {reason}: {}.", effects.join(", ")));
     }
+    if !used.contains(&"cgroups/mem") {
+        defaults.remove("cgroups_limit_swap");
+    }
     if !used.contains(&"cgroups/pids") {
         defaults.remove("cgroups_pids_limit");
     }

@@ -1,5 +1,6 @@
 //! The principal of a program that users run.
 
+use runtime::tls::Tls;
 use thiserror::Error;
 
 use crate::http_client::{Authorization, AuthorizationError};
@@ -22,12 +23,38 @@ pub enum LoginError {
     /// There is a secret without a principal.
     #[error("a secret needs a principal: set --principal or MESOS_PRINCIPAL")]
     NoPrincipal,
+    /// The user has asked for encryption, but anybody could answer in the server's place.
+    #[error(
+        "your password would go to whoever answers: set LIBPROCESS_SSL_VERIFY_SERVER_CERT=true and \
+         LIBPROCESS_SSL_CA_FILE, and leave LIBPROCESS_SSL_SUPPORT_DOWNGRADE out"
+    )]
+    UnverifiedServer,
     /// The principal or its secret can't be sent.
     #[error(transparent)]
     Authorization(#[from] AuthorizationError),
 }
 
 impl Login {
+    /// Does the same as [`Self::new`] for our commands, which never trust an encryption that checks no server.
+    ///
+    /// # Errors
+    ///
+    /// Also if there is a secret, and the process has such an encryption.
+    pub fn of_command(
+        principal: Option<String>,
+        secret: Option<String>,
+    ) -> Result<Self, LoginError> {
+        let login = Self::new(principal, secret)?;
+        // The first node reports invalid settings.
+        let tls = Tls::of_process().ok().flatten();
+        if login.authorization.is_some()
+            && tls.is_some_and(|tls| !tls.reaches_only_verified_servers())
+        {
+            return Err(LoginError::UnverifiedServer);
+        }
+        Ok(login)
+    }
+
     /// Takes what the program's flags say. The default is `MESOS_PRINCIPAL` and `MESOS_SECRET`, or else the login of
     /// the [selected](crate::settings::Settings::select) cluster.
     ///

@@ -24,8 +24,7 @@ pub const COMMON: &[Flag] = &[
         "hooks",
         "Modules can't be loaded, and a hook may enforce a policy. \
          Remove this flag to run without your hooks.",
-    )
-    .tolerating_variable(),
+    ),
     missing_protection("master_detector", ONLY_ZOOKEEPER),
     needless(
         "memory_profiling",

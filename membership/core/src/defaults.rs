@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-/// The names of the defaults that a cluster has. A later release may have added unknown ones.
+/// The names of the defaults that a cluster has. Unknown ones are from other releases.
 pub type Adopted = BTreeSet<String>;
 
 /// A setting that not every cluster has.
@@ -23,11 +23,6 @@ pub const PROXY_USER: NewDefault = NewDefault {
 pub const SCHEDULER_PORT: NewDefault = NewDefault {
     name: "scheduler-port",
     effect: "The scheduler moves from port 8080 to 5054. Firewalls and its clients must follow.",
-};
-/// Tasks get a home folder.
-pub const TASK_HOMES: NewDefault = NewDefault {
-    name: "task-homes",
-    effect: "New tasks get a HOME and their own /tmp, and only root reads /var/log/mesos.",
 };
 /// Batches make way for services.
 pub const PREEMPTION: NewDefault = NewDefault {
@@ -54,11 +49,6 @@ pub const TEAM_SHARES: NewDefault = NewDefault {
     name: "team-shares",
     effect: "Teams get default limits, can't grow above their disk quota, and preempt for their fair shares.",
 };
-/// Logins that only read get no passwords.
-pub const PRIVATE_VALUES: NewDefault = NewDefault {
-    name: "private-values",
-    effect: "Only those who may change a service read its variables, files, commands and checks.",
-};
 /// Sites can be reached over IPv6.
 pub const PUBLISH_IPV6: NewDefault = NewDefault {
     name: "publish-ipv6",
@@ -66,16 +56,14 @@ pub const PUBLISH_IPV6: NewDefault = NewDefault {
 };
 
 /// All defaults of this release.
-pub const ALL: [NewDefault; 10] = [
+pub const ALL: [NewDefault; 8] = [
     PROXY_USER,
     SCHEDULER_PORT,
-    TASK_HOMES,
     PREEMPTION,
     IDLE_OFFERS,
     DISK_RESERVE,
     PREEMPTION_GRACE,
     TEAM_SHARES,
-    PRIVATE_VALUES,
     PUBLISH_IPV6,
 ];
 

@@ -7,7 +7,7 @@ use messages::v1::{
 /// Shown in place of a value.
 pub const HIDDEN: &str = "(hidden)";
 
-/// A message that can contain commands, variables or files.
+/// A message that can contain commands, variables, files or URLs.
 pub trait Values {
     /// Replaces those, and keeps the names of variables.
     fn hide_values(&mut self);
@@ -33,7 +33,8 @@ impl Values for CommandInfo {
             .iter_mut()
             .flat_map(|all| &mut all.variables);
         let values = variables.flat_map(|variable| &mut variable.value);
-        values.chain(&mut self.value).for_each(hide);
+        let uris = self.uris.iter_mut().map(|uri| &mut uri.value);
+        values.chain(uris).chain(&mut self.value).for_each(hide);
     }
 }
 
@@ -53,6 +54,8 @@ impl Values for ContainerInfo {
 impl Values for HealthCheck {
     fn hide_values(&mut self) {
         self.command.hide_values();
+        let paths = self.http.iter_mut().flat_map(|http| &mut http.path);
+        paths.for_each(hide);
     }
 }
 

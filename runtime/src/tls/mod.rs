@@ -169,11 +169,18 @@ impl Tls {
         }
     }
 
+    /// Returns whether each connection that a client opens is encrypted, and leads to a verified server.
+    pub fn reaches_only_verified_servers(&self) -> bool {
+        self.verifies_servers() && !self.allows_plain()
+    }
+
     /// Returns a copy for servers that get secrets: it accepts only those of this organizational unit. Returns `None`
     /// if the settings can't ensure that, or a file can't be used.
     pub fn restricted_to(&self, unit: &str) -> Option<Self> {
-        let is_strict = self.verifies_servers() && !self.allows_plain();
-        let copy = Self::with(is_strict.then(|| self.settings.clone())?);
+        let copy = Self::with(
+            self.reaches_only_verified_servers()
+                .then(|| self.settings.clone())?,
+        );
         Some(copy.ok()?.only_units(&[unit]))
     }
 

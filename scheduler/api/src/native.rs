@@ -28,9 +28,17 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         ("GET", ["definitions", path @ ..]) => definition(call, find(state, path)?),
         ("GET", ["addresses", path @ ..]) => ok(&InstanceAddresses::all(find(state, path)?, now)),
         ("GET", ["history", path @ ..]) => ok(&VersionStatus::all(find(state, path)?, state)),
+        ("DELETE", ["groups", path @ ..]) if !destroys_volumes(call)? => {
+            let group = name(path)?;
+            let retired = members(state, &group).map(|member| Change::Retire(member.name.clone()));
+            change_group(call, &group, retired.collect())
+        }
         ("DELETE", ["groups", path @ ..]) => remove_group(call, &name(path)?),
         ("POST", ["retire", path @ ..]) => retire(call, path),
         ("POST", ["restart-group", path @ ..]) => restart_group(call, &name(path)?),
+        ("DELETE", ["workloads", path @ ..]) if !destroys_volumes(call)? => {
+            change(Change::Retire(existing(state, path)?))
+        }
         ("DELETE", ["workloads", path @ ..]) => change(Change::Remove(existing(state, path)?)),
         ("POST", ["scale", path @ ..]) => {
             let missing = || Error::new(400, "the parameter 'instances' is required");
@@ -325,6 +333,11 @@ fn remove_group(call: &Call<'_>, group: &Name) -> Handled {
         changes.push(Change::DestroyVolumes(group.clone()));
     }
     change_group(call, group, changes)
+}
+
+/// Returns whether a removal also asks to delete the data.
+fn destroys_volumes(call: &Call<'_>) -> Result<bool, Error> {
+    Ok(call.parameter("destroy_volumes")?.unwrap_or(false))
 }
 
 /// Removes a service or job, or all those of a group, and leaves their volumes.

@@ -1,10 +1,13 @@
 //! `disk/du`: the size of sandboxes and persistent volumes.
 
 use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use extensions::output::TIMES_FILE;
 use messages::v1::resource::disk_info::source::Type;
 use messages::v1::{DiskStatistics, ResourceStatistics};
 use model::ids::ContainerId;
@@ -21,6 +24,9 @@ use crate::process_table::Entry;
 use crate::resources::bytes;
 
 pub(super) const NAME: &str = "disk/du";
+
+/// The unit of `st_blocks`.
+const BLOCK_BYTES: u64 = 512;
 
 /// Maximum number of containers that are measured at the same time.
 const MAX_WALKS_AT_ONCE: usize = 4;
@@ -165,11 +171,60 @@ fn excess(quota: &DiskStatistics, used: u64) -> Option<Limitation> {
     })
 }
 
-/// Returns the size of a container's folder. Its changes to its images count for the sandbox.
+/// Returns the size of a container's folder. Its changes to its images count for the sandbox, and its output
+/// does not.
 fn size_with_changes(container: &Container, folder: &Path) -> u64 {
     let mut folders = vec![folder.to_owned()];
-    if folder == container.directory {
-        folders.extend_from_slice(&container.record.get().images.changes);
+    if folder != container.directory {
+        return footprint::size(&folders).bytes;
     }
-    footprint::size(&folders).bytes
+    folders.extend_from_slice(&container.record.get().images.changes);
+    // The files may grow or be rotated during the walk.
+    let output_before = output_bytes(folder);
+    let all = footprint::size(&folders).bytes;
+    all.saturating_sub(output_before.max(output_bytes(folder)))
+}
+
+/// Returns the size of the output in a sandbox, and in those of its nested containers. Rotation has its own limits,
+/// which can exceed the quota.
+fn output_bytes(sandbox: &Path) -> u64 {
+    let entries = |folder: PathBuf| fs::read_dir(folder).into_iter().flatten().flatten();
+    let nested = entries(sandbox.join("containers")).map(|entry| entry.path());
+    (nested.chain([sandbox.to_owned()]).flat_map(entries))
+        .filter(|entry| entry.file_name().to_str().is_some_and(is_output))
+        .filter_map(|entry| entry.metadata().ok())
+        .filter(fs::Metadata::is_file)
+        .map(|file| file.blocks() * BLOCK_BYTES)
+        .sum()
+}
+
+/// Returns whether a file is `stdout`, `stderr`, the times of their lines, or a rotated part of one of them.
+fn is_output(name: &str) -> bool {
+    let base = match name.rsplit_once('.') {
+        Some((base, part)) if part.parse::<u16>().is_ok() => base,
+        _ => name,
+    };
+    ["stdout", "stderr", TIMES_FILE].contains(&base)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn output_does_not_count_for_the_quota() {
+        let folder = tempfile::tempdir().unwrap();
+        let container = Container::in_folder("c", folder.path());
+        let sandbox = &container.directory;
+        fs::create_dir_all(sandbox.join("containers/inner")).unwrap();
+        for name in [
+            "stdout",
+            "stderr.1",
+            "containers/inner/stdout",
+            "stdout.txt",
+        ] {
+            fs::write(sandbox.join(name), vec![1; 1 << 20]).unwrap();
+        }
+        assert_eq!(size_with_changes(&container, sandbox) >> 20, 1);
+    }
 }

@@ -293,11 +293,12 @@ impl Memory {
         // The peak may be from a time with a higher limit, such as that of a shared executor's earlier command.
         let peak = self.read(id, files.max_usage);
         let used = peak.map(|peak| limit.map_or(peak, |limit| peak.min(limit)));
-        // Version 2 counts how often the container's own limit was the cause. It has no peak before Linux 5.19.
         let events = self.cgroups.read(Controller::Memory, id, files.kills);
-        let reached = limit.filter(|limit| match used {
-            Some(used) => used + LIMIT_TOLERANCE_BYTES >= *limit,
-            None => number(&events, "oom").is_some_and(|it| it > 0),
+        let reached = limit.filter(|limit| match self.cgroups.version() {
+            // It counts how often the container's own limit was the cause. Cached files alone can bring the peak there.
+            Version::V2 => number(&events, "oom").is_some_and(|count| count > 0),
+            // It has no such counter.
+            Version::V1 => used.is_some_and(|used| used + LIMIT_TOLERANCE_BYTES >= *limit),
         });
         let used = used.or(reached).unwrap_or(0);
         let user = match id.parent() {
@@ -354,13 +355,14 @@ mod tests {
 
     #[tokio::test]
     async fn the_agent_ends_a_container_if_the_kernel_kills_only_one_process() {
-        let files = ["memory.low", "memory.max", "memory.events"];
+        let files = ["memory.low", "memory.max", "memory.events", "memory.peak"];
         let (folder, cgroups) = Cgroups::mock_v2("c", &files);
         let memory = Memory::with(false, Arc::new(cgroups));
         let resources = ContainerResources::parse("mem:64");
         let container = Container::in_folder("c", folder.path());
         memory.update(&container, &resources).await.unwrap();
         let killed = memory.watch(&container).unwrap();
+        write(&folder.path().join("c/memory.peak"), 64 << 20).unwrap();
         write(&folder.path().join("c/memory.events"), "oom_kill 1\n").unwrap();
         killed.await;
         let message = memory.limitation(&container).unwrap().message;

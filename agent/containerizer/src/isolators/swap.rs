@@ -1,6 +1,6 @@
 //! `--cgroups_limit_swap`, a part of `cgroups/mem`: containers can't exceed their memory limit by swapping.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use model::ids::ContainerId;
@@ -45,10 +45,19 @@ impl Swap {
         }
     }
 
-    /// Fails if swap space is to be limited, but the kernel doesn't count it.
-    pub(super) fn check_kernel(&self) -> Result<(), IsolatorError> {
+    /// Returns whether the kernel counts the swap space of containers.
+    fn is_counted(&self) -> bool {
         let root = self.cgroups.ancestors(Controller::Memory).next();
-        if self.is_limited && root.is_some_and(|root| !root.join(self.name()).exists()) {
+        root.is_none_or(|root| root.join(self.name()).exists())
+    }
+
+    /// Fails if containers could swap beyond their limits.
+    pub(super) fn check_kernel(&self) -> Result<(), IsolatorError> {
+        // A kernel without this file can't swap at all.
+        let is_unbounded = self.cgroups.version() == Version::V2
+            && !self.is_counted()
+            && Path::new("/proc/swaps").exists();
+        if self.is_limited && is_unbounded {
             return Err(IsolatorError::Invalid(format!(
                 "--cgroups_limit_swap needs {} in cgroups; boot the kernel with swapaccount=1",
                 self.name()
@@ -65,6 +74,18 @@ impl Swap {
         set_memory: impl FnOnce() -> Result<(), IsolatorError>,
     ) -> Result<(), IsolatorError> {
         if !self.is_limited {
+            return set_memory();
+        }
+        if !self.is_counted() {
+            // Version 1 can still keep a container at its limit from swapping.
+            if self.cgroups.version() == Version::V1 && limit.is_some() {
+                write(
+                    &self
+                        .cgroups
+                        .file(Controller::Memory, id, "memory.swappiness"),
+                    0,
+                )?;
+            }
             return set_memory();
         }
         // In version 1, the limit on the sum can never be below that on memory.

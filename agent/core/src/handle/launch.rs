@@ -221,7 +221,7 @@ impl Agent {
         };
         let mut container_info = executor_info.container.clone();
         if let Some(info) = &mut container_info {
-            let nesting = support::Nesting::outermost(&executor_info, launch.work.tasks());
+            let nesting = support::Nesting::outermost(&executor_info);
             support::remove_ignored(&self.config, info, nesting);
         }
         let task = launch.work.tasks().first().filter(|_| is_generated);

@@ -2,9 +2,7 @@
 //! every task, so they only cause a warning.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
-use messages::v1::volume::source::Type as Source;
 use messages::v1::{self, container_info, linux_info, mount_propagation, r_limit_info};
 use model::ids::FrameworkId;
 use model::image_rules::ImageRules;
@@ -25,8 +23,6 @@ pub struct Ignored {
 pub enum Nesting {
     /// The container of an executor, or of a task with a command.
     Outermost {
-        /// Whether it must not run without its volumes: it has a persistent one, or asks for Docker's rules.
-        needs_volumes: bool,
         /// Whether it asks for Docker's rules, by which an image has its own host name and shared memory.
         follows_docker: bool,
     },
@@ -38,13 +34,9 @@ pub enum Nesting {
 
 impl Nesting {
     /// Returns the position of an executor's container.
-    pub(crate) fn outermost(executor: &v1::ExecutorInfo, tasks: &[v1::TaskInfo]) -> Self {
-        let resources = tasks.iter().flat_map(|it| &it.resources);
-        let mut disks = resources.chain(&executor.resources).flat_map(|it| &it.disk);
-        let follows_docker = ImageRules::of(executor.labels.as_ref()) == ImageRules::Docker;
+    pub(crate) fn outermost(executor: &v1::ExecutorInfo) -> Self {
         Self::Outermost {
-            needs_volumes: follows_docker || disks.any(|it| it.persistence.is_some()),
-            follows_docker,
+            follows_docker: ImageRules::of(executor.labels.as_ref()) == ImageRules::Docker,
         }
     }
 
@@ -53,8 +45,7 @@ impl Nesting {
         matches!(
             self,
             Self::Outermost {
-                follows_docker: true,
-                ..
+                follows_docker: true
             }
         ) && has_root_image(container)
     }
@@ -107,7 +98,7 @@ pub fn remove_ignored(
     );
     networks(container, nesting, note);
     namespaces(config, container, nesting, note);
-    volumes(config, container, nesting, note);
+    volumes(container, nesting, note);
     ignored
 }
 
@@ -194,15 +185,10 @@ fn namespaces(
     }
 }
 
-fn volumes(
-    config: &Config,
-    container: &mut v1::ContainerInfo,
-    nesting: Nesting,
-    note: &mut impl Note,
-) {
-    let Nesting::Outermost { needs_volumes, .. } = nesting else {
+fn volumes(container: &mut v1::ContainerInfo, nesting: Nesting, note: &mut impl Note) {
+    if !matches!(nesting, Nesting::Outermost { .. }) {
         return;
-    };
+    }
     let sources = container.volumes.iter_mut().flat_map(|it| &mut it.source);
     for path in sources.flat_map(|it| &mut it.host_path) {
         let propagation = &mut path.mount_propagation;
@@ -212,53 +198,5 @@ fn volumes(
             "container.volumes.source.host_path.mount_propagation",
             "the host doesn't see the mounts of a container",
         );
-    }
-    // Without its volumes, such a container would write its data to a place that doesn't last. So it is refused.
-    if needs_volumes || has_root_image(container) {
-        return;
-    }
-    container
-        .volumes
-        .retain(|volume| match isolator_of(volume) {
-            Some((isolator, field, reason)) if !config.isolators.contains(isolator) => {
-                note(true, field, reason);
-                false
-            }
-            _ => true,
-        });
-}
-
-/// Returns the isolator that mounts a volume, the field that asks for it, and the reason to give without it. Returns
-/// `None` for a path of the host, which is never left out.
-fn isolator_of(volume: &v1::Volume) -> Option<(&'static str, &'static str, &'static str)> {
-    macro_rules! needs {
-        ($isolator:literal, $field:literal) => {
-            Some((
-                $isolator,
-                concat!("container.volumes.", $field),
-                concat!(
-                    "the volume is not mounted without ",
-                    $isolator,
-                    " in --isolation"
-                ),
-            ))
-        };
-    }
-    if volume
-        .host_path
-        .iter()
-        .any(|it| Path::new(it).is_relative())
-    {
-        return needs!("volume/sandbox_path", "host_path");
-    }
-    if volume.image.is_some() {
-        return needs!("volume/image", "image");
-    }
-    match volume.source.as_ref()?.r#type() {
-        Source::SandboxPath => needs!("volume/sandbox_path", "source.sandbox_path"),
-        Source::Secret => needs!("volume/secret", "source.secret"),
-        Source::DockerVolume => needs!("docker/volume", "source.docker_volume"),
-        Source::CsiVolume => needs!("volume/csi", "source.csi_volume"),
-        Source::HostPath | Source::Unknown => None,
     }
 }

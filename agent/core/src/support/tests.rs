@@ -122,7 +122,7 @@ fn a_named_network_is_for_whole_executors() {
 }
 
 #[test]
-fn a_volume_without_its_isolator_is_left_out_unless_data_would_be_lost() {
+fn no_volume_is_left_out_so_that_the_containerizer_can_refuse_it() {
     let volume = |mut volume: Value| {
         (volume["mode"], volume["container_path"]) = (json!("RW"), json!("/data"));
         json!({"volumes": [volume]})
@@ -134,38 +134,16 @@ fn a_volume_without_its_isolator_is_left_out_unless_data_would_be_lost() {
         container.unwrap().volumes.len()
     };
     let source = |kind: &str, field: &str, value| json!({"source": {"type": kind, field: value}});
-    for (isolator, origin) in [
-        ("volume/sandbox_path", json!({"host_path": "tmp"})),
-        (
-            "volume/sandbox_path",
-            source("SANDBOX_PATH", "sandbox_path", json!({"path": "a"})),
-        ),
-        ("volume/secret", source("SECRET", "secret", json!({}))),
-        ("volume/image", json!({"image": {"type": "DOCKER"}})),
-        (
-            "docker/volume",
-            source("DOCKER_VOLUME", "docker_volume", json!({"name": "a"})),
-        ),
+    for origin in [
+        json!({"host_path": "tmp"}),
+        json!({"host_path": "/srv"}),
+        source("SANDBOX_PATH", "sandbox_path", json!({"path": "a"})),
+        source("SECRET", "secret", json!({})),
+        json!({"image": {"type": "DOCKER"}}),
+        source("DOCKER_VOLUME", "docker_volume", json!({"name": "a"})),
     ] {
-        let mut fields = volume(origin);
-        assert_eq!(mounts(config(), task_in(fields.clone())), 0);
-        let with_isolator = Config {
-            isolators: [isolator].into(),
-            ..config()
-        };
-        assert_eq!(mounts(with_isolator, task_in(fields.clone())), 1);
-
-        let mut kept = container(fields.clone()).unwrap();
-        let nesting = Nesting::Outermost {
-            needs_volumes: true,
-            follows_docker: false,
-        };
-        assert_eq!(remove_ignored(&config(), &mut kept, nesting), []);
-        fields["mesos"] = json!({"image": {"type": "DOCKER", "docker": {"name": "busybox"}}});
-        assert_eq!(mounts(config(), task_in(fields)), 1);
+        assert_eq!(mounts(config(), task_in(volume(origin))), 1);
     }
-    let of_host = task_in(volume(json!({"host_path": "/srv"})));
-    assert_eq!(mounts(config(), of_host), 1);
 }
 
 #[test]

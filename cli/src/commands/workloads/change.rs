@@ -253,7 +253,10 @@ impl Remove {
         } else {
             (Method::DELETE, route)
         };
-        let path = format!("{route}/{name}?force=true");
+        let path = format!(
+            "{route}/{name}?force=true&destroy_volumes={}",
+            !self.keep_volumes
+        );
         let receipt: Receipt = scheduler.call(method, &path, Bytes::new()).await?;
         batch::remove(scheduler, &in_group).await?;
         self.watch.follow(scheduler, receipt.deployment).await?;

@@ -180,16 +180,6 @@ impl Program {
                 Ok(entry) => flags.entries.entry(flag.name).or_insert(entry).problem(),
                 Err(error) => Some(error.into()),
             };
-            let [arguments, files, _] = sources.map(|it| it.contains_key(flag.name));
-            if let Some(problem) = &problem
-                && flag.is_variable_tolerated
-                && !(arguments || files)
-            {
-                let warning =
-                    format!("Running WITHOUT a protection that a variable asks for. {problem}");
-                flags.warnings.push(warning);
-                continue;
-            }
             problems.extend(problem.map(|problem| match given {
                 Some(given) => Problem {
                     error: given.locate(problem.error),

@@ -57,7 +57,6 @@ pub struct Flag {
     pub(super) secret: Secret,
     pub(super) support: Support,
     pub(super) check: Option<Check>,
-    pub(super) is_variable_tolerated: bool,
 }
 
 impl Flag {
@@ -76,7 +75,6 @@ impl Flag {
             secret: Secret::No,
             support: Support::Implemented,
             check: None,
-            is_variable_tolerated: false,
         }
     }
 
@@ -173,13 +171,6 @@ impl Flag {
     /// together with those in other flags.
     pub const fn checked(mut self, check: Check) -> Self {
         self.check = Some(check);
-        self
-    }
-
-    /// Lets the program start with a warning if only a variable asks for this [missing
-    /// protection](Support::MissingProtection). A release that didn't know the flag has ignored that variable.
-    pub const fn tolerating_variable(mut self) -> Self {
-        self.is_variable_tolerated = true;
         self
     }
 

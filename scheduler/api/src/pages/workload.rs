@@ -303,12 +303,17 @@ impl Subject<'_> {
             self.visit
                 .switch(name, self.is_stopped())
                 .filter(|_| is_present),
-            self.button("Remove", "workloads", "?force=true", remove)
-                .map(|it| Button {
-                    method: "DELETE",
-                    leaves: true,
-                    ..it
-                }),
+            self.button(
+                "Remove",
+                "workloads",
+                "?force=true&destroy_volumes=true",
+                remove,
+            )
+            .map(|it| Button {
+                method: "DELETE",
+                leaves: true,
+                ..it
+            }),
         ];
         buttons.into_iter().flatten().collect()
     }

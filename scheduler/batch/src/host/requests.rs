@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use model::values::HIDDEN;
 use scheduler_core::access::Rights;
 
 use super::admission::check_user;
 use super::batch::{Batch, TaskName};
 use super::{Answer, BatchRequest, Host, Refusal, Reply, Request, last_part};
 use crate::Needs;
-use crate::api::{BatchId, Cancellation, Collected, State};
+use crate::api::{BatchId, BatchStatus, Cancellation, Collected, CommandStatus, State};
 
 /// The reason of a command that a user has cancelled by itself.
 const CANCELLED: &str = "Cancelled by a user";
@@ -21,7 +22,7 @@ impl Host {
             Request::Submit(submission) => {
                 let id = submission.id;
                 self.submit(*submission, rights)?;
-                return self.settled_status(id);
+                return self.settled_status(id, rights);
             }
             Request::Batch(id, request) => (id, request),
         };
@@ -39,10 +40,15 @@ impl Host {
         match request {
             BatchRequest::Status => {}
             BatchRequest::Commands { from, limit, state } => {
-                return Ok(Reply::Commands(self.commands(batch, from, limit, state)));
+                let mut commands = self.commands(batch, from, limit, state);
+                hide_commands(&mut commands, batch, rights);
+                return Ok(Reply::Commands(commands));
             }
             BatchRequest::Results(after) => {
-                return Ok(Reply::Results(Box::new(self.results(batch, after))));
+                let mut results = self.results(batch, after);
+                hide_commands(&mut results.commands, batch, rights);
+                results.batch = visible_status(results.batch, rights);
+                return Ok(Reply::Results(Box::new(results)));
             }
             BatchRequest::Cancel(which) => self.cancel(id, which)?,
             BatchRequest::Retry { needs, command } => {
@@ -56,13 +62,16 @@ impl Host {
                 return Ok(Reply::Removed);
             }
         }
-        self.settled_status(id)
+        self.settled_status(id, rights)
     }
 
-    fn settled_status(&mut self, id: BatchId) -> Answer {
+    fn settled_status(&mut self, id: BatchId, rights: &Rights) -> Answer {
         self.settle_batches();
         let batch = self.batches.get(&id).ok_or(Refusal::Unknown)?;
-        Ok(Reply::Batch(Box::new(self.status(batch))))
+        Ok(Reply::Batch(Box::new(visible_status(
+            self.status(batch),
+            rights,
+        ))))
     }
 
     fn list(&self, names: &[String], rights: &Rights) -> Reply {
@@ -74,7 +83,12 @@ impl Host {
         };
         found.retain(|it| rights.may_view(&it.header.name));
         found.sort_by_key(|it| it.header.created);
-        Reply::Batches(found.into_iter().map(|it| self.status(it)).collect())
+        Reply::Batches(
+            found
+                .into_iter()
+                .map(|batch| visible_status(self.status(batch), rights))
+                .collect(),
+        )
     }
 
     fn uncollected(&self, agents: &[String], rights: &Rights) -> Reply {
@@ -90,7 +104,11 @@ impl Host {
         let found = (self.batches.values()).filter(|it| {
             !it.header.is_collected && is_there(it) && rights.may_view(&it.header.name)
         });
-        Reply::Batches(found.map(|it| self.status(it)).collect())
+        Reply::Batches(
+            found
+                .map(|batch| visible_status(self.status(batch), rights))
+                .collect(),
+        )
     }
 
     /// Iterates over the batches that have this ID, or this name with or without their groups.
@@ -168,6 +186,25 @@ impl Host {
             }
         }
         Ok(())
+    }
+}
+
+/// Hides the command of a batch from those who may only look, since it can hold a password.
+fn visible_status(mut status: BatchStatus, rights: &Rights) -> BatchStatus {
+    if !rights.may_read_values(&status.name) {
+        HIDDEN.clone_into(&mut status.command);
+    }
+    status
+}
+
+/// Does the same for single commands, and for their lines of the list.
+fn hide_commands(commands: &mut [CommandStatus], batch: &Batch, rights: &Rights) {
+    if rights.may_read_values(&batch.header.name) {
+        return;
+    }
+    for command in commands {
+        HIDDEN.clone_into(&mut command.command);
+        command.input = None;
     }
 }
 

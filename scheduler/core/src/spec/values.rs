@@ -1,4 +1,4 @@
-//! The values of a definition, any of which may be a password: its variables, files, commands and checks.
+//! The values of a definition, any of which may be a password: its variables, files, URLs, commands and checks.
 
 use model::values::HIDDEN;
 
@@ -20,7 +20,12 @@ impl Spec {
                 for check in &mut service.health_checks {
                     if check.probe.is_command() {
                         check.probe = Probe::Command(HIDDEN.to_owned());
+                    } else if let Probe::Http { path, .. } = &mut check.probe {
+                        hide(path);
                     }
+                }
+                for check in &mut service.readiness_checks {
+                    hide(&mut check.path);
                 }
             }
             Kind::Job(job) => job.arguments.iter_mut().for_each(hide),
@@ -51,6 +56,9 @@ impl Task {
             ) {
                 file.content = FileContent::Text(HIDDEN.to_owned());
             }
+        }
+        for fetch in &mut self.fetch {
+            hide(&mut fetch.uri);
         }
         // Docker's options can set variables.
         for (_, value) in self

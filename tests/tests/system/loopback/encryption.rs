@@ -51,6 +51,25 @@ fn tasks_run_where_everybody_needs_a_certificate() {
 }
 
 #[test]
+fn commands_send_a_password_only_to_a_verified_server() {
+    let certificates = Certificates::create();
+    let cluster = start_master(&certificates.settings(&[]), &[]);
+    let list_agents = |more: &[&str]| {
+        let mut settings = certificates.settings(more);
+        settings.extend(["MESOS_PRINCIPAL=ann", "MESOS_SECRET=one"].map(String::from));
+        mesos(cluster.address, &settings, &["agents"])
+    };
+    list_agents(&["VERIFY_SERVER_CERT=true"]).unwrap();
+    for unsafe_settings in [
+        &[][..],
+        &["VERIFY_SERVER_CERT=true", "SUPPORT_DOWNGRADE=true"],
+    ] {
+        let error = list_agents(unsafe_settings).unwrap_err();
+        assert!(error.contains("whoever answers"), "{error}");
+    }
+}
+
+#[test]
 fn certificates_of_other_authorities_are_refused() {
     let (ours, theirs) = (Certificates::create(), Certificates::create());
     let cluster = start_master(&ours.settings(&["REQUIRE_CLIENT_CERT=true"]), &[]);

@@ -41,7 +41,7 @@ fn removes_the_group_with_a_consumer(seam: Seam<'_>, _: &mut Memory) -> Fate {
         && request.method == "DELETE"
         && request.path.starts_with("/v1/workloads/w0/")
     {
-        "/v1/groups/w0?force=true".clone_into(&mut request.path);
+        "/v1/groups/w0?force=true&destroy_volumes=true".clone_into(&mut request.path);
     }
     Fate::Passes
 }

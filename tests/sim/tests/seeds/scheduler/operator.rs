@@ -255,7 +255,10 @@ impl Operator {
             }
             Action::Remove(workload) => {
                 self.wanted[workload]?;
-                let remove = request("DELETE", path("workloads", workload, ""));
+                let remove = request(
+                    "DELETE",
+                    path("workloads", workload, "&destroy_volumes=true"),
+                );
                 self.ask("Remove", vec![(workload, Change::Remove)], remove)
                     .await
                     .ok()?;
@@ -264,7 +267,10 @@ impl Operator {
             Action::RemoveGroup => {
                 let remove = request(
                     "DELETE",
-                    format!("/v1/groups/{}?force=true", workloads::group(0)),
+                    format!(
+                        "/v1/groups/{}?force=true&destroy_volumes=true",
+                        workloads::group(0)
+                    ),
                 );
                 let changes = (0..=BACKUP).map(|it| (it, Change::Remove)).collect();
                 self.ask("RemoveGroup", changes, remove).await.ok()?;

@@ -102,15 +102,24 @@ fn a_syntax_error_among_the_variables_stops_the_start() {
 }
 
 #[test]
+fn a_variable_that_asks_for_a_missing_protection_stops_the_start() {
+    for (daemon, variable, flag) in [
+        ("master", "MESOS_HOOKS=com_example_Hook", "'hooks'"),
+        ("slave", "MESOS_AUTHORIZER=com_example_Own", "'authorizer'"),
+    ] {
+        let site = EtcFolder::new(&[("etc/default/mesos", variable)]);
+        let mut refused = site.start(daemon);
+        assert!(!refused.wait().success());
+        assert!(refused.printed().contains(flag), "{}", refused.printed());
+    }
+}
+
+#[test]
 fn a_daemon_starts_and_warns_of_variables_that_have_no_effect() {
     for (text, words) in [
         (
             "A=1\nMESOS_AUTHENTICATE = true\n",
             "/etc/default/mesos: line 2 fails",
-        ),
-        (
-            "MESOS_HOOKS=com_example_Hook",
-            "Running WITHOUT a protection",
         ),
         (
             "MESOS_OFFER_TIMEOUT=0secs",

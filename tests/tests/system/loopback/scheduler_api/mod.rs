@@ -12,6 +12,7 @@ mod group_volumes;
 mod groups;
 mod guesses;
 mod imports;
+mod leaks;
 mod mistakes;
 mod names;
 mod old_output;

@@ -232,7 +232,7 @@ impl Books {
                 site.call(
                     Role::Scheduler,
                     "DELETE",
-                    &format!("/v1/workloads/{name}?force=true"),
+                    &format!("/v1/workloads/{name}?force=true&destroy_volumes=true"),
                     "",
                 )?;
             }
