@@ -24,6 +24,7 @@ use daemon::flags::{Flags, Loaded, Program};
 use daemon::logging;
 use daemon::{self, ExitReason};
 use runtime::{Node, World, tls};
+use tokio::signal::unix::{SignalKind, signal};
 
 use flags::{Local, PROGRAM, split};
 use masters::Masters;
@@ -97,9 +98,13 @@ async fn run(flags: Flags, rest: Vec<String>) -> Result<ExitReason, Problem> {
         local.work_dir.display()
     ));
     let rest = settings::complete(rest, &local.work_dir)?;
+    for master in local_cluster::running() {
+        say(&format!("Another cluster of yours runs at {master}."));
+    }
     let explain = |error| leftovers::explain(error, &local.work_dir);
     let mut masters = (Masters::start(&local, &rest, &log_dir).await).map_err(explain)?;
     let master = masters.locator();
+    work_dir::leave_out_agents(&local.work_dir, local.agents).await?;
     let mut agents = Vec::new();
     for number in 1..=local.agents {
         let (agent, resources) =
@@ -147,6 +152,7 @@ async fn run(flags: Flags, rest: Vec<String>) -> Result<ExitReason, Problem> {
         // Ctrl-C must be handled before the greeting invites it.
         biased;
         () = daemon::interrupted() => {}
+        () = terminal_closed() => {}
         reason = serving => return Ok(ExitReason::Failed(reason)),
     }
     say("\nEnding the cluster …");
@@ -165,6 +171,19 @@ async fn run(flags: Flags, rest: Vec<String>) -> Result<ExitReason, Problem> {
     }
     say("Ended.");
     Ok(ExitReason::Asked)
+}
+
+/// Waits for SIGHUP, unless the user has asked to ignore it, as with `nohup`.
+async fn terminal_closed() {
+    let status = procfs::process::Process::myself().and_then(|own| own.status());
+    let hangup = SignalKind::hangup();
+    let is_ignored =
+        status.is_ok_and(|status| status.sigign & (1 << (hangup.as_raw_value() - 1)) != 0);
+    if !is_ignored && let Ok(mut signals) = signal(hangup) {
+        signals.recv().await;
+        return;
+    }
+    std::future::pending().await
 }
 
 /// Tells the user who can use a cluster that listens on a network.

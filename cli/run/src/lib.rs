@@ -10,6 +10,7 @@ pub mod collect;
 pub mod commands;
 mod flags;
 mod framework;
+mod interruption;
 mod journal;
 pub mod missing_file;
 mod program;

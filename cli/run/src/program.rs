@@ -11,7 +11,7 @@ use client::cluster::Cluster;
 use daemon::flags::Flags;
 use daemon::logging;
 use daemon::store::FileStore;
-use daemon::{interrupted, load_flags_with_help, log_ignored, reload_flags};
+use daemon::{load_flags_with_help, log_ignored, reload_flags};
 use nix::sys::signal::{SigSet, Signal};
 use runtime::{Handle, Node, NodeConfig, Placement, World};
 use scheduler_batch::definition::Settings;
@@ -22,14 +22,13 @@ use crate::collect::Destinations;
 use crate::commands::{self, Commands, PROGRAM};
 use crate::flags::Common;
 use crate::framework::Framework;
+use crate::interruption::Interruption;
 use crate::journal::Journal;
-use crate::single::{CLUSTER_FAILED, Single, SingleError};
+use crate::single::{self, CLUSTER_FAILED, Single, SingleError};
 use crate::{batch, missing_file, progress_bar, suitable_agents};
 
 /// Exit status if a command of a list has failed.
 const SOME_FAILED: u8 = 2;
-/// Exit status if a signal has ended a plan that was not complete.
-const INTERRUPTED: u8 = 130;
 
 /// Interval at which the files that flags name are checked for changes.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
@@ -39,7 +38,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The reason why this process leaves a plan that is not complete.
 enum Departure {
-    Signal,
+    Signal(Interruption),
     Disconnected(SingleError),
 }
 
@@ -119,6 +118,9 @@ pub(crate) async fn run(
     let mut single = (commands::is_single(flags) && framework.plan().count() == 1 && !is_teardown)
         .then(|| Single::new(flags, &mut framework))
         .transpose()?;
+    if single.is_none() && !is_teardown {
+        single::caution_of_unused_input();
+    }
     framework.set_master_flag(flags.shown().remove("master"));
     let connect = || Cluster::new(&common.master, common.authorization.clone());
     let collection = destinations.collect(|| framework.watch_records(), commands, connect());
@@ -149,7 +151,7 @@ pub(crate) async fn run(
         never = &mut reload => match never {},
         never = agents => match never {},
         error = attend => Err(Departure::Disconnected(error)),
-        () = interrupted() => Err(Departure::Signal),
+        signal = Interruption::next() => Err(Departure::Signal(signal)),
     };
     let (outcome, departure) = match ended {
         Ok(outcome) => (outcome, None),
@@ -177,7 +179,7 @@ pub(crate) async fn run(
         (Some(departure), _) => return Ok(departure.report(has_state).into()),
         (None, Some(single)) => tokio::select! {
             status = single.finish(&state, &cluster) => status,
-            () = interrupted() => return Ok(INTERRUPTED.into()),
+            signal = Interruption::next() => return Ok(signal.end().into()),
         },
         (None, None) => {
             let _ = io::stdout().write_all(state.plan.table().as_bytes());
@@ -200,16 +202,17 @@ pub(crate) async fn run(
 impl Departure {
     /// Tells the user, and returns the exit status.
     fn report(self, has_state: bool) -> u8 {
-        if let Self::Disconnected(error) = self {
-            return error.report();
-        }
+        let signal = match self {
+            Self::Signal(signal) => signal,
+            Self::Disconnected(error) => return error.report(),
+        };
         let consequence = if has_state {
             "Running commands go on. Start it again with this --state to continue."
         } else {
             "Running commands were killed."
         };
         let _ = writeln!(io::stderr(), "Interrupted. {consequence}");
-        INTERRUPTED
+        signal.end()
     }
 }
 

@@ -160,8 +160,11 @@ impl Single {
                 Err(SingleError::Read(_) | SingleError::NotServed(_)) if status.is_none() => {
                     result = Ok(())
                 }
-                // Otherwise no command could succeed with a master of Apache Mesos.
-                Err(error @ SingleError::NotServed(_)) if !self.is_quiet => {
+                // Otherwise no command could succeed with a master of Apache Mesos. If the sandbox can be listed,
+                // the command has removed its own output.
+                Err(error @ SingleError::NotServed(_))
+                    if !self.is_quiet && cluster.sandbox_sizes(task).await.is_err() =>
+                {
                     caution(&error.to_string());
                     result = Ok(());
                 }
@@ -272,6 +275,16 @@ impl From<DownloadError> for SingleError {
             DownloadError::Cluster(error) => Self::Read(error),
             DownloadError::Write(error) => Self::Write(error),
         }
+    }
+}
+
+/// Tells the user if a pipe or file has input for a list or a detached batch, which takes none. It stays unread, since
+/// it may belong to a loop.
+pub(crate) fn caution_of_unused_input() {
+    if Stdin::open().is_some_and(|stdin| !stdin.is_terminal() && stdin.has_data()) {
+        caution(
+            "only a single attached command gets the standard input. Send data with --file, or add </dev/null",
+        );
     }
 }
 

@@ -70,6 +70,7 @@ pub(crate) async fn submit(
     } else {
         read_list(flags, &mut settings, None)?
     };
+    crate::single::caution_of_unused_input();
     let name = whole_name(flags, team, settings.script.as_ref())?;
     settings.user = flags.get("user")?;
     if let Some(warning) = (scheduler

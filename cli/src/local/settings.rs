@@ -105,6 +105,9 @@ fn keep_supported_isolators(
     for (reason, effects) in missing {
         say(&format!("Not available {reason}: {}.", effects.join(", ")));
     }
+    if !geteuid().is_root() {
+        say("For those, and for images, use `sudo mesos-local`.");
+    }
     if !used.contains(&"cgroups/mem") {
         defaults.remove("cgroups_limit_swap");
     }

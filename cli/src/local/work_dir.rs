@@ -65,19 +65,40 @@ async fn move_former(folder: &Path) -> Result<(), Problem> {
         ));
         return Ok(());
     }
-    say(&format!("Moving your cluster from {shown} …"));
     let moved = async {
         for agent in subfolders(&former.join("agents")) {
             end_tasks(&agent).await?;
             make_links_relative(&agent)?;
         }
+        say(&format!("Moving your cluster from {shown} …"));
         create(folder.parent().unwrap_or(folder))?;
         Ok::<_, Problem>(move_folder(&former, folder)?)
     };
     moved.await.map_err(|error| {
-        format!("{error}\nThe cluster is still whole. --work_dir={shown} starts it where it is.")
+        format!("Can't move your cluster from {shown}: {error}\nIf it still runs, end it first. To leave it there, give --work_dir={shown}.")
             .into()
     })
+}
+
+/// Ends the tasks of the agents that an earlier start had beyond this `count`, and names those that have volumes.
+pub(super) async fn leave_out_agents(work_dir: &Path, count: u16) -> Result<(), Problem> {
+    for number in count.saturating_add(1)..u16::MAX {
+        let folder = work_dir.join("agents").join(number.to_string());
+        if !folder.exists() {
+            break;
+        }
+        if fs::read_dir(folder.join("run")).is_ok_and(|mut containers| containers.next().is_some())
+        {
+            end_tasks(&folder).await?;
+        }
+        let roles = subfolders(&folder.join("volumes/roles"));
+        if roles.iter().any(|role| !subfolders(role).is_empty()) {
+            say(&format!(
+                "Agent {number} has volumes, whose services wait until you give --num_agents={number}."
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Ends the tasks that a killed cluster has left, with their mounts. Fails if the cluster still runs.

@@ -1,8 +1,10 @@
 //! A single attached command of `mesos run`, which behaves as with `ssh`.
 
 use std::io::Write as _;
+use std::os::unix::process::ExitStatusExt as _;
 use std::process::Command;
 
+use rustix::process::Signal;
 use tests::cluster::Cluster;
 use tests::process::{Process, programs_folder};
 
@@ -42,6 +44,22 @@ fn output_and_exit_status_are_those_of_the_command() {
     check(&cluster, endless, 141, "y\n");
     cluster.wait_for_metric("master/tasks_running", |count| count == 0.0);
     check(&cluster, "mesos run --array=3 'exit {}' >&2", 2, "");
+    check(
+        &cluster,
+        "mesos run --follow=false 'rm stdout; echo lost'",
+        255,
+        "",
+    );
+}
+
+#[test]
+fn ctrl_c_ends_the_run_so_that_a_shell_leaves_its_loop() {
+    let cluster = Cluster::start();
+    let script = "exec mesos run 'echo ready; sleep 600'";
+    let mut run = Process::start(&mut bash(&cluster, script));
+    run.wait_for_line("ready");
+    run.signal(Signal::INT);
+    assert_eq!(run.wait().signal(), Some(Signal::INT.as_raw()));
 }
 
 #[test]
@@ -53,6 +71,11 @@ fn input_reaches_the_command_or_is_refused() {
     check(&cluster, reopened, 0, "a\n");
     let copy = "head -c 3M /dev/urandom > data; cat data | mesos run cat | cmp - data";
     check(&cluster, copy, 0, "");
+    let errors = check(&cluster, "mesos run --array=1-2 cat < data >&2", 0, "");
+    assert!(
+        errors.contains("only a single attached command"),
+        "{errors}"
+    );
     for flags in ["--state=state", "--image=busybox --"] {
         let errors = check(&cluster, &format!("mesos run {flags} wc < data"), 1, "");
         assert!(errors.contains("gets no input"), "{errors}");

@@ -136,6 +136,48 @@ fn local_runs_a_whole_cluster_and_exits_on_ctrl_c() {
 }
 
 #[test]
+fn local_ends_the_tasks_of_an_agent_that_it_no_longer_starts() {
+    let folder = tempfile::tempdir().unwrap();
+    let start = |agents: &str| {
+        let mut command = Command::new("env");
+        command
+            .arg("--default-signal=HUP")
+            .arg(program("mesos-local"));
+        command.env("XDG_STATE_HOME", folder.path());
+        command.arg(format!("--work_dir={}", folder.path().display()));
+        Process::start(command.args(["--port=0", agents]))
+    };
+    let mut local = start("--num_agents=1");
+    let ready = local.wait_for_line("Ready");
+    let master = format!("--master={}", ready.split('/').nth(2).unwrap());
+    let file = folder.path().join("db.yaml");
+    let service =
+        "service: db\ncommand: exec sleep 26991\nports: []\nvolumes: [{path: data, size: 1MB}]";
+    std::fs::write(&file, service).unwrap();
+    let (code, printed) = run("mesos", &["deploy", &master, file.to_str().unwrap()]);
+    assert_eq!(code, Some(0), "{printed}");
+    // As root, the task has process IDs of its own.
+    let is_running = || {
+        let mut processes = std::fs::read_dir("/proc").unwrap().flatten();
+        processes.any(|process| {
+            std::fs::read(process.path().join("cmdline"))
+                .is_ok_and(|words| words == b"sleep\x0026991\0")
+        })
+    };
+    crate::loopback::scheduler_api::eventually("the task runs", is_running);
+    local.signal(rustix::process::Signal::KILL);
+    local.wait();
+    assert!(is_running());
+
+    let mut local = start("--num_agents=0");
+    local.wait_for_line("until you give --num_agents=1");
+    assert!(!is_running());
+    local.wait_for_line("Ready");
+    local.signal(rustix::process::Signal::HUP);
+    assert_eq!(local.wait().code(), Some(0));
+}
+
+#[test]
 fn local_names_the_proxy_that_has_its_port_after_a_crash_and_cleans_up() {
     const ADDRESS: &str = "127.0.0.1:26990";
     let folder = tempfile::tempdir().unwrap();
