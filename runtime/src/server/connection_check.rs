@@ -12,7 +12,7 @@ pub trait ConnectionCheck: Debug + Send + Sync {
     fn refusal(&self, client: Client) -> Option<String>;
 }
 
-/// What the system knows of a client that has just connected.
+/// A client that has just connected, as the system knows it.
 #[derive(Debug, Clone, Copy)]
 pub enum Client {
     /// A client of the port.

@@ -45,13 +45,13 @@ pub(super) fn check(field: &Field<'_>, task: &Task, is_service: bool, expands: b
     }
 }
 
-/// Warns of a relative `host`, which in Compose is a lasting folder beside the file.
+/// Refuses a relative `host` that would start empty. In Compose, that is a lasting folder beside the file.
 fn check_volumes(list: &Field<'_>, task: &Task) {
     let mut fields = None;
     for (index, _, text) in empty_volumes(task) {
         // The task's volumes begin with those of the list.
         let fields: &Vec<_> = fields.get_or_insert_with(|| list.items().collect());
-        fields.get(index).unwrap_or(list).warn(text);
+        fields.get(index).unwrap_or(list).refuse(text);
     }
 }
 

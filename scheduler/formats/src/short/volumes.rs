@@ -137,7 +137,7 @@ fn entry(field: &Field<'_>, named: &mut BTreeMap<String, Uses>) -> Option<Entry>
             let subpath = subpath.parse("a relative path without '..'", inner_path);
             Content::Named { name, subpath }
         }
-        [false, false, true, false] => Content::Other(VolumeSource::Host(host_path(&host)?)),
+        [false, false, true, false] => Content::Other(VolumeSource::Host(host.text()?)),
         [false, false, false, true] => {
             Content::Other(VolumeSource::Secret(secret.gives("secrets").name()?))
         }
@@ -151,19 +151,6 @@ fn entry(field: &Field<'_>, named: &mut BTreeMap<String, Uses>) -> Option<Entry>
         read_only,
         content,
     })
-}
-
-/// Reads a path of the agent or the sandbox. Refuses Compose's forms for a folder of the user, whose data would be lost.
-fn host_path(field: &Field<'_>) -> Option<String> {
-    let path = field.text()?;
-    if matches!(path.split('/').next(), Some("." | ".." | "~")) {
-        field.refuse(
-            "is not a folder of your computer, and would start empty for each task: for data, replace 'host' by a \
-             'size'; to send your files, use 'files'",
-        );
-        return None;
-    }
-    Some(path)
 }
 
 /// Returns a path inside a volume without its empty parts, unless it leads out of the volume.

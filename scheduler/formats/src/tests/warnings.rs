@@ -106,31 +106,33 @@ fn unused_declarations_of_an_image_are_named_with_their_remedy() {
 
 #[test]
 fn a_relative_host_needs_something_that_provides_it() {
-    for (host, rest, count) in [
-        ("./data", "]", 1),
-        (
-            "data",
-            "]\nfiles: {path: database, text: a}\nfetch: http://a/b",
-            1,
-        ),
-        ("/srv/data", "]", 0),
-        ("./data", ", {path: data, size: 10}]", 0),
-        ("./data", "]\nfiles: {path: data/a, text: a}", 0),
-        ("data", "]\nfetch: http://a/b.tgz", 0),
-        ("data", "]\nfetch: http://a/data", 0),
-    ] {
-        let text = format!("service: web\nimage: a\nvolumes: [{{path: /data, host: {host}}}{rest}");
-        let found = definitions(&text);
-        assert_eq!(found.warnings.len(), count, "{text}");
-        let shown =
-            Status::brief(&first_workload(found), &State::default(), Timestamp(2)).volume_warnings;
-        assert_eq!(shown.len(), count, "{text}");
-        assert!(
-            shown
-                .iter()
-                .all(|it| it.contains("`{path: /data, size: 1GB}`"))
-        );
+    let advice = "`{path: /data, size: 1GB}`";
+    let service = |host: &str, rest: &str| {
+        format!("service: web\nimage: a\nvolumes: [{{path: /data, host: {host}}}{rest}")
+    };
+    let warnings = |found: Definitions| {
+        Status::brief(&first_workload(found), &State::default(), Timestamp(2)).volume_warnings
+    };
+    let others = "]\nfiles: {path: database, text: a}\nfetch: http://a/b";
+    for text in [service("./data", "]"), service("data", others)] {
+        assert!(mistakes(&text).contains(advice), "{text}");
     }
+    let with_file = service("./data", "]\nfiles: {path: data/a, text: a}");
+    for text in [
+        &service("/srv/data", "]"),
+        &service("./data", ", {path: data, size: 10}]"),
+        &with_file,
+        &service("data", "]\nfetch: http://a/b.tgz"),
+        &service("data", "]\nfetch: http://a/data"),
+    ] {
+        let found = definitions(text);
+        assert_eq!(found.warnings, [], "{text}");
+        assert!(warnings(found).is_empty(), "{text}");
+    }
+    // Earlier releases have stored such definitions.
+    let mut stored = definitions(&with_file);
+    stored.workloads[0].spec.task.files.clear();
+    assert!(warnings(stored)[0].contains(advice));
 }
 
 #[test]

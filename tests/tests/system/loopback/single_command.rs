@@ -71,7 +71,12 @@ fn input_reaches_the_command_or_is_refused() {
     check(&cluster, reopened, 0, "a\n");
     let copy = "head -c 3M /dev/urandom > data; cat data | mesos run cat | cmp - data";
     check(&cluster, copy, 0, "");
-    let errors = check(&cluster, "mesos run --array=1-2 cat < data >&2", 0, "");
+    let errors = check(
+        &cluster,
+        "mesos run --array=1-2 'echo {}' < data >&2",
+        0,
+        "",
+    );
     assert!(
         errors.contains("only a single attached command"),
         "{errors}"

@@ -235,7 +235,6 @@ async fn a_nested_container_sees_a_volume_of_its_parent_with_its_mode() {
         fixture.run(nested).await;
         fixture.containerizer.destroy(&"c".into()).await.unwrap();
         assert!(fixture.data("data").join("file").exists());
-        let is_linked = fixture.options.isolators.isolation == LINKED.parse().unwrap();
-        assert_eq!(fixture.data("fixed").join("file").exists(), is_linked);
+        assert!(!fixture.data("fixed").join("file").exists());
     }
 }

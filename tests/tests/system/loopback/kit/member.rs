@@ -130,6 +130,7 @@ fn a_member_runs_and_serves_a_framework() {
             .filter_map(|setting| setting.split_once('=')),
     );
     actors.envs([("MESOS_PRINCIPAL", ANN), ("MESOS_SECRET", "secret")]);
+    actors.env("LIBPROCESS_SSL_VERIFY_SERVER_CERT", "true");
     Process::start(&mut actors).wait_for_line("quitter");
     // The actor stops without a response.
     let _ = get("quit");

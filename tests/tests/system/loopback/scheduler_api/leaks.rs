@@ -13,8 +13,8 @@ const ANN: (&str, &str) = ("Authorization", "Basic YW5uOm9uZQ==");
 #[test]
 fn data_is_deleted_only_on_request_and_never_kept_in_a_sandbox() {
     let site = ServiceCluster::start(20_700);
-    let in_sandbox = "service: db\ncommand: x\nvolumes: [{path: /data, host: ./data}]";
-    assert_has(&site.deploy(1, in_sandbox), "would start empty");
+    let in_sandbox = "service: db\nimage: db\nvolumes: [{path: /data, host: ./data}]";
+    assert_has(&site.deploy(1, in_sandbox), "is empty at each start");
 
     let database = "service: shop/db\ncommand: echo row >> data/rows; cat data/rows; exec sleep 600\nports: []\n\
                     volumes: [{path: data, size: 10MB}]";

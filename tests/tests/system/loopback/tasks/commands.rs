@@ -159,19 +159,14 @@ fn tasks_with_fields_that_apache_mesos_ignores_run_with_one_warning_for_each() {
     member["container"]["network_infos"] = json!([{"name": "overlay"}]);
     let tasks = [with_volume, task("parent", "sleep 1000")];
     framework.launch(&tasks, &[&[member]]);
-    for id in ["volume", "member"] {
-        framework.end(id, "TASK_FINISHED");
-    }
+    // Unlike in Apache Mesos, no task runs without its volume.
+    let refused = framework.end("volume", "TASK_FAILED");
+    assert!(refused.contains("volume/sandbox_path"), "{refused}");
+    framework.end("member", "TASK_FINISHED");
     let running = framework.status("parent", |it| it["state"] == "TASK_RUNNING");
     let (agent, address) = &framework.cluster.agents[0];
     agent.wait_for_line("Ignoring 'container.network_infos.name'");
-    for field in [
-        "hostname",
-        "tty_info",
-        "docker",
-        "linux_info.ipc_mode",
-        "volumes.host_path",
-    ] {
+    for field in ["hostname", "tty_info", "docker", "linux_info.ipc_mode"] {
         let warning = format!("Ignoring 'container.{field}'");
         assert_eq!(agent.printed().matches(&warning).count(), 1, "{field}");
     }

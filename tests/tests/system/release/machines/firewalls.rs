@@ -16,7 +16,7 @@ const OUTSIDE: &str = "198.51.100.2";
 const DEPLOY: &str = "mesos deploy - <<'END'
 - {service: db, image: web, ports: [{container: 80, publish: 8000}], health: /, constraints: [hostname IS 10.0.0.1]}
 - {service: app, image: web, ports: [{container: 80}], health: /, constraints: [hostname IS 10.0.0.2], uses: [db],
-   volumes: [{path: /data, host: data}], kill_grace: 0}
+   kill_grace: 0}
 - {service: deaf, image: web, ports: [{container: 81, publish: 8001}], health: {command: 'true'},
    constraints: [hostname IS 10.0.0.1]}
 END";
@@ -84,7 +84,6 @@ fn containers_work_behind_ufw_and_nftables_and_after_a_reload() {
             "warning: deaf: The image exposes port 80, to which nothing leads",
             1,
         ),
-        ("nothing provides './data'", 1),
         ("warning: app", 0),
     ] {
         assert_eq!(
