@@ -20,5 +20,11 @@ fn its_commands_still_print_the_same() {
         "sed -i '/^## `mesos services` and `mesos jobs`/,$d' $folder/docs/apache/marathon-and-chronos.md",
         copy.path(),
     );
+    // It also has the step for the report of a single command, which now follows the output.
+    run(
+        r#"sed -i -e "/^\$ .*mesos run 'echo \(hello\|after\)'$/{n;s/.*/…finished…/}" -e '/^…$/{N;s/\nhello$//}' \
+            $folder/docs/start/tutorial.md $folder/docs/apache/{encryption,getting-started,high-availability}.md"#,
+        copy.path(),
+    );
     check_pages(pages_in(copy.path()));
 }

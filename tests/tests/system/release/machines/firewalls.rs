@@ -115,6 +115,6 @@ fn containers_work_behind_ufw_and_nftables_and_after_a_reload() {
     agent.wait_until("journalctl -u mesos-agent | grep 'restored rules of iptables'");
 
     // The plugins take the restored rules for their own.
-    server.run("mesos remove app");
+    server.run("mesos remove app --destroy-volumes");
     agent.wait_until("[[ $(iptables-save) != *'id: '* ]]");
 }

@@ -57,8 +57,9 @@ fn a_cluster_of_e5749981_opens_and_takes_an_upgrade_under_load() {
     let flags = laptop
         .run("curl -sSfk --user admin:$(mesos logins show admin) https://10.0.0.4:5051/flags");
     assert!(
-        flags.contains("posix/rlimits,network/low_ports,volume/owner,docker/confinement")
-            && flags.contains(r#""999""#),
+        flags.contains(
+            "posix/rlimits,network/low_ports,volume/owner,filesystem/home,docker/confinement"
+        ) && flags.contains(r#""999""#),
         "{flags}"
     );
     assert_is_upgraded(laptop);
