@@ -260,6 +260,7 @@ fn config(launch: ContainerLaunch) -> ContainerConfig {
         environment: launch.environment.into_iter().collect(),
         user: launch.user,
         needs_personal_user: launch.needs_personal_user,
+        has_framework_user: launch.has_framework_user,
         task_data: launch.task_data,
         has_result: extensions::results::has_result(labels),
         rules: ImageRules::of(labels),

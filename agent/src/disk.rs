@@ -15,7 +15,8 @@ use agent_core::input::FoundSandbox;
 use agent_core::{Config, DiskAmount, DiskSpace, VolumeFolder};
 use daemon::store::keep_private;
 use extensions::results::SUCCESSES_FILE;
-use files::sandboxes::{SandboxOwner, Sandboxes};
+use files::sandboxes::{SandboxOwner, Sandboxes, ended_tasks, store_ended_tasks};
+use messages::v1::Task;
 use model::AgentId;
 use rustix::fs::{
     AtFlags, CWD, FlockOperation, Mode, OFlags, Timespec, Timestamps, UTIME_NOW, flock, open,
@@ -45,6 +46,9 @@ const SANDBOX_DEPTH: usize = 6;
 
 /// Maximum number of bytes that are read of a [`SUCCESSES_FILE`]. The tasks of a shared executor fit.
 const MAX_SUCCESSES_BYTES: u64 = 64 << 10;
+
+/// Number of ended tasks after which a restarted agent reads those of no older sandbox.
+const MAX_EARLIER_TASKS: usize = 1000;
 
 /// A future result. The error is human-readable.
 pub type Answer<T> = Pin<Box<dyn Future<Output = Result<T, String>> + Send>>;
@@ -86,6 +90,11 @@ pub trait Disk: Send + Sync + fmt::Debug {
 
     /// Stores the owner of a sandbox for as long as the sandbox exists. A simulated disk returns `None`.
     fn store_owner(&self, _sandbox: PathBuf, _owner: SandboxOwner) -> Option<Answer<()>> {
+        None
+    }
+
+    /// Stores the ended tasks of a sandbox in the same way.
+    fn store_ended_tasks(&self, _sandbox: PathBuf, _tasks: Vec<Task>) -> Option<Answer<()>> {
         None
     }
 
@@ -250,7 +259,19 @@ impl Disk for RealDisk {
     }
 
     fn sandboxes(&self, path: PathBuf) -> Answer<Vec<FoundSandbox>> {
-        aside(move || Ok(sandboxes(&path).into_iter().map(|it| it.0).collect()))
+        aside(move || {
+            let mut found = sandboxes(&path);
+            found.sort_by_key(|(sandbox, _)| sandbox.age);
+            let mut count = 0;
+            for (sandbox, folder) in &mut found {
+                if count >= MAX_EARLIER_TASKS {
+                    break;
+                }
+                sandbox.ended_tasks = ended_tasks(folder);
+                count += sandbox.ended_tasks.len();
+            }
+            Ok(found.into_iter().map(|(sandbox, _)| sandbox).collect())
+        })
     }
 
     fn stored_sandboxes(&self) -> Option<Sandboxes> {
@@ -260,6 +281,12 @@ impl Disk for RealDisk {
     fn store_owner(&self, sandbox: PathBuf, owner: SandboxOwner) -> Option<Answer<()>> {
         Some(aside(move || {
             owner.write(&sandbox).map_err(|error| error.to_string())
+        }))
+    }
+
+    fn store_ended_tasks(&self, sandbox: PathBuf, tasks: Vec<Task>) -> Option<Answer<()>> {
+        Some(aside(move || {
+            store_ended_tasks(&sandbox, &tasks).map_err(|error| error.to_string())
         }))
     }
 
@@ -379,6 +406,7 @@ fn sandboxes(agent: &Path) -> Vec<(FoundSandbox, PathBuf)> {
                     age: now
                         .duration_since(last_change(&path, 0))
                         .unwrap_or_default(),
+                    ended_tasks: Vec::new(),
                 };
                 found.push((sandbox, path));
             }

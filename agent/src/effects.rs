@@ -83,6 +83,15 @@ impl Agent {
             } => {
                 self.store_owner(sandbox, SandboxOwner { user, role }, context);
             }
+            Effect::StoreEndedTasks { sandbox, tasks } => {
+                if let Some(storing) = self.ports.disk.store_ended_tasks(sandbox, tasks) {
+                    context.run_as("store ended tasks", storing, |_, result, _| {
+                        if let Err(error) = result {
+                            warn!("after a restart, a task's output may not be found: {error}");
+                        }
+                    });
+                }
+            }
             Effect::DetachFile { virtual_path } => self.files.detach(&virtual_path),
             Effect::CheckDisk => {
                 let usage = self.ports.disk.usage(&self.work_dir);

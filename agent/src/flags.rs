@@ -195,6 +195,12 @@ const FLAGS: &[Flag] = &[
     )
     .default("true"),
     Flag::bool(
+        "framework_users",
+        "Run the tasks of the principal frameworks/NAME as the user framework-NAME instead\n\
+         of nobody. The agent creates that user.",
+    )
+    .default("false"),
+    Flag::bool(
         "switch_user",
         "Run tasks as the user that their command or framework names. Needs root.",
     )

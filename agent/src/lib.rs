@@ -57,7 +57,7 @@ pub use machine::Machine;
 pub use options::isolation::read as read_isolator_options;
 pub use options::{OptionError, Options};
 pub use ports::{Ports, PortsError};
-pub use program::{advise, clean_up, main, read_options, start_real};
+pub use program::{advise, clean_up, end_containers, main, read_options, start_real};
 pub use results::{MemoryResultFiles, ResultFiles};
 pub use takeover::TakeoverError;
 pub use volume_copies::{ArchiveStream, FolderChange, FolderState, Packer, VolumeFiles};

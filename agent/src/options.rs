@@ -314,6 +314,7 @@ fn core(
         executor_encryption: tls::executor_variables()?,
         libprocess_ip,
         switch_user: flags.get("switch_user")?,
+        framework_users: flags.get("framework_users")?,
         http_command_executor: flags.get("http_command_executor")?,
         cpu_limits: false,
         mem_limits: false,

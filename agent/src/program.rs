@@ -106,19 +106,30 @@ pub fn advise(flags: &Flags, options: &Options) {
     }
 }
 
-/// Kills the tasks of the former process, and forgets the agent's ID. Reservations and volumes stay.
+/// Kills the tasks of the former process. The next one reports their ends. Returns the work directory,
+/// still locked.
 ///
 /// # Errors
 ///
 /// Fails if an agent runs in the work directory, or if a container can't be destroyed.
-pub async fn clean_up(options: &Options) -> Result<(), Box<dyn Error>> {
+pub async fn end_containers(options: &Options) -> Result<RealDisk, Box<dyn Error>> {
     // Fails if an agent runs.
-    let _lock = RealDisk::open(&options.core.work_dir)?;
+    let locked = RealDisk::open(&options.core.work_dir)?;
     let containerizer = containerizer(options)?;
     containerizer.recover(BTreeSet::new()).await?;
     if containerizer.counters().destroy_errors > 0 {
         return Err("some containers still run; see above".into());
     }
+    Ok(locked)
+}
+
+/// Kills the tasks of the former process, and forgets the agent's ID. Reservations and volumes stay.
+///
+/// # Errors
+///
+/// As [`end_containers`], or if the checkpoints can't be removed.
+pub async fn clean_up(options: &Options) -> Result<(), Box<dyn Error>> {
+    let _locked = end_containers(options).await?;
     let work_dir = &options.core.work_dir;
     if !FileCheckpoints::exist(work_dir) {
         warn!(

@@ -19,7 +19,7 @@ use crate::services::{AGENT_PORT, SCHEDULER_PORT};
 use crate::store::{self, FOLDER};
 pub use crate::teams::{PROXY_USER, TASK_USER};
 use crate::token::fingerprint;
-use crate::{defaults, list, protocol, users, zookeeper};
+use crate::{defaults, list, protocol, task_ports, users, zookeeper};
 
 /// The daemons' work directory.
 pub const WORK_DIR: &str = "/var/lib/mesos";
@@ -117,6 +117,7 @@ pub fn recommended(machine: &Machine) -> Vec<File> {
             "agent",
             &[
                 ("authenticate_http_executors", "true"),
+                ("framework_users", "true"),
                 ("http_credentials", &kept("agent_credentials")),
                 ("http_executor_domain_sockets", "true"),
                 ("jwt_secret_key", &kept("executor_key")),
@@ -225,6 +226,7 @@ pub fn credentials(machine: &Machine, grant: &Grant, cluster: Option<&Cluster>) 
         ]);
     }
     files.extend(users::files(grant));
+    files.extend(grant.machines.as_ref().map(task_ports::machines_file));
     if let Some(certificate) = &grant.certificate {
         // The machine's own file comes last: while it is old, all of them are written again.
         files.extend(

@@ -29,6 +29,7 @@ pub mod server;
 pub mod services;
 pub mod store;
 mod system;
+mod task_ports;
 pub mod upgrade;
 mod users;
 pub mod zookeeper;
@@ -74,6 +75,9 @@ async fn run() -> Result<ExitReason> {
         Err(error) => warn!(
             "can't apply the settings of this release, until the next start of mesos-membership: {error}"
         ),
+    }
+    if machine.runs_agent {
+        task_ports::keep_closed();
     }
     let servers = Servers::new(&machine.authority, &machine.servers)?;
     if machine.is_server() {

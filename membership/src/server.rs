@@ -25,7 +25,7 @@ use crate::logins::Logins;
 use crate::machine::Machine;
 use crate::people::Rank;
 use crate::protocol::{Call, MachineState, Refusal, ServerInfo};
-use crate::roster::ADMIN;
+use crate::roster::{ADMIN, MONITOR};
 use crate::{Result, Secret, gateway, list};
 
 const ACTOR: &str = "membership";
@@ -177,7 +177,11 @@ fn guard(node: &Node, published: SharedSnapshot<Snapshot>) {
         };
         let roster = &published.load().cluster.roster;
         let principal = logins.admit(roster, request, header)?;
-        if roster.rank(&principal) < needed {
+        let is_allowed = match principal.as_str() {
+            MONITOR => endpoint.starts_with("/metrics"),
+            other => roster.rank(other) >= needed,
+        };
+        if !is_allowed {
             return Err(Response::text(
                 403,
                 format!("Only the login '{ADMIN}' and other administrators may do that.\n"),

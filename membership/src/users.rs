@@ -1,12 +1,12 @@
 //! The Unix users of teams, and the files by which the daemons know the teams.
 
-use std::process::Command;
+use model::teams::unix_id;
 
 use crate::Result;
 use crate::config::kept;
 use crate::files::{self, File};
 use crate::protocol::Grant;
-use crate::teams::{PROXY_USER, Teams, id, role, rules, user};
+use crate::teams::{PROXY_USER, Teams, role, rules, user};
 
 /// Returns the files for the daemons' flags. The rules come first, so that they hold once the scheduler has a role.
 pub(crate) fn files(grant: &Grant) -> [File; 3] {
@@ -29,32 +29,13 @@ pub(crate) fn files(grant: &Grant) -> [File; 3] {
 pub(crate) fn create_users(teams: &Teams) -> Result<()> {
     let users = teams
         .keys()
-        .map(|team| (user(team), id(team)))
-        .chain([(PROXY_USER.to_owned(), id(PROXY_USER))]);
+        .map(|team| (user(team), unix_id(team)))
+        .chain([(PROXY_USER.to_owned(), unix_id(PROXY_USER))]);
     let missing = users.filter(|(name, _)| files::user(name).is_err());
-    let results = Vec::from_iter(missing.map(|(name, id)| {
-        let id = id.to_string();
-        let run = |program: &str, options: &[&str]| {
-            let failed =
-                |reason: &str| format!("Can't create the user {name} with {program}: {reason}");
-            let output = Command::new(program).args(options).arg(&name).output();
-            let output = output.map_err(|error| failed(&error.to_string()))?;
-            let complaint = || failed(String::from_utf8_lossy(&output.stderr).trim());
-            output.status.success().then_some(()).ok_or_else(complaint)
-        };
-        // An earlier attempt may have left the group.
-        run("groupadd", &["--force", "--gid", &id])?;
-        let unusable = [
-            "--no-create-home",
-            "--home-dir=/nonexistent",
-            "--shell=/usr/sbin/nologin",
-        ];
-        run(
-            "useradd",
-            &[&["--system", "--uid", &id, "--gid", &name], &unusable[..]].concat(),
-        )
-    }));
-    Ok(results.into_iter().collect::<Result<(), String>>()?)
+    let results: Vec<_> = missing
+        .map(|(name, id)| task::users::create(&name, id))
+        .collect();
+    Ok(results.into_iter().collect::<std::io::Result<()>>()?)
 }
 
 #[cfg(test)]

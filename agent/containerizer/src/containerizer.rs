@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agent_network::Routers;
+use extensions::image_settings::ImageSettings;
 use extensions::images::{FilesId, Outcome, Resolve};
 use messages::v1;
 use model::Role;
@@ -219,6 +220,8 @@ pub struct ContainerConfig {
     pub user: Option<String>,
     /// Whether `user` must be the account of a person, and not one of the system or of a team.
     pub needs_personal_user: bool,
+    /// Whether `user` is that of the framework's login, and stands for the user that the task has named.
+    pub has_framework_user: bool,
     /// The container's resources.
     pub resources: ContainerResources,
     /// The rules for its image and its volumes.
@@ -236,6 +239,14 @@ pub struct ContainerConfig {
 }
 
 impl ContainerConfig {
+    /// Returns the settings of its image, if that has Docker's rules. The pipeline has refused invalid ones.
+    pub(crate) fn docker_settings(&self) -> ImageSettings {
+        let applies = self.rules == ImageRules::Docker && self.image().is_some();
+        let label = self.image_settings.as_deref().filter(|_| applies);
+        let settings = label.and_then(|label| ImageSettings::parse(label).ok());
+        settings.unwrap_or_default()
+    }
+
     /// Returns the image in which the container runs.
     pub(crate) fn image(&self) -> Option<&v1::Image> {
         let info = self.container_info.as_ref();

@@ -397,6 +397,7 @@ mod tests {
             has_result: false,
             task_data: Vec::new(),
             needs_personal_user: false,
+            has_framework_user: false,
             latest_link: None,
             environment: Vec::new(),
             user: None,

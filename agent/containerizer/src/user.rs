@@ -4,15 +4,17 @@ use std::ffi::CString;
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
+use std::sync::{Mutex, PoisonError};
 
 use extensions::hosted::check_user_name;
 use launch::Credentials;
+use model::teams;
 use nix::unistd::{Gid, Group, Uid, User, getgrouplist};
 
 /// The lowest ID of a person, as `UID_MIN` in the usual `/etc/login.defs`.
 const MIN_PERSONAL_UID: u32 = 1000;
 /// The ID of `nobody`, under any name.
-const NOBODY_UID: u32 = 65_534;
+pub(crate) const NOBODY_UID: u32 = 65_534;
 
 /// The reason why a container can't run as a user.
 #[derive(Debug, thiserror::Error)]
@@ -28,6 +30,9 @@ pub enum UserError {
         /// The cause.
         reason: nix::Error,
     },
+    /// The user of a framework's login can't be created.
+    #[error(transparent)]
+    Create(std::io::Error),
     /// Only root may become another user.
     #[error(
         "cannot run as user '{0}': this agent does not run as root; \
@@ -80,6 +85,20 @@ pub(crate) fn credentials(name: &str) -> Result<Option<Credentials>, UserError> 
         return Err(UserError::NotRoot(name.to_owned()));
     }
     with_groups(name, &user).map(Some)
+}
+
+/// Creates the user of a framework's login, unless this machine has it. Blocks while it does.
+pub(crate) fn create_for_framework(name: &str) -> Result<(), UserError> {
+    static CREATING: Mutex<()> = Mutex::new(());
+    let _creating = CREATING.lock().unwrap_or_else(PoisonError::into_inner);
+    match find(name) {
+        // The prefix keeps the ID apart from that of a team with the same name.
+        Err(UserError::Unknown(_)) => {
+            let id = teams::unix_id(&format!("{}{name}", teams::FRAMEWORK_PREFIX));
+            task::users::create(name, id).map_err(UserError::Create)
+        }
+        found => found.map(drop),
+    }
 }
 
 fn find(name: &str) -> Result<User, UserError> {

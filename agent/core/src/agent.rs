@@ -131,6 +131,7 @@ impl Agent {
             frameworks: imbl::OrdMap::new(),
             nested: imbl::OrdMap::new(),
             completed_frameworks: imbl::Vector::new(),
+            earlier_tasks: imbl::Vector::new(),
             sandbox_max_age: config.gc_delay,
             has_disk_pressure: false,
             counters: Counters::default(),

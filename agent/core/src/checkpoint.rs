@@ -148,6 +148,9 @@ pub struct ExecutorRecord {
     pub directory: PathBuf,
     /// User who runs the executor. `None` for the agent's own user.
     pub user: Option<String>,
+    /// The Unix user that stands for `nobody` in its containers, if its framework has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub framework_user: Option<String>,
     /// Whether the agent generated the executor for a command task.
     pub generated: bool,
     /// Whether the executor was sent a task.
@@ -340,6 +343,7 @@ fn executor_record(executor: &Executor) -> ExecutorRecord {
         container_id: executor.container_id.clone(),
         directory: executor.directory.clone(),
         user: executor.user.clone(),
+        framework_user: executor.framework_user.clone(),
         generated: executor.generated,
         ever_sent_task: executor.ever_sent_task,
         is_terminating: executor.phase == ExecutorPhase::Terminating,

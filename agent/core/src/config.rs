@@ -126,6 +126,8 @@ pub struct Config {
     pub libprocess_ip: Option<String>,
     /// `--switch_user`: run executors as the task's user.
     pub switch_user: bool,
+    /// `--framework_users`: give each framework's login a Unix user of its own.
+    pub framework_users: bool,
     /// `--http_command_executor`, passed to executors as `MESOS_HTTP_COMMAND_EXECUTOR`.
     pub http_command_executor: bool,
     /// Whether an isolator enforces cpu limits above the requested resources.

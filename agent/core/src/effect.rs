@@ -123,6 +123,13 @@ pub enum Effect {
         /// The role of the executor's resources, if it is known.
         role: Option<String>,
     },
+    /// Store the ended tasks of a sandbox, so that clients find their output after the agent's restart.
+    StoreEndedTasks {
+        /// The path on disk.
+        sandbox: PathBuf,
+        /// The tasks of the sandbox's executor.
+        tasks: Vec<v1::Task>,
+    },
     /// Undo [`Effect::AttachFile`].
     DetachFile {
         /// The path for clients.
@@ -231,6 +238,8 @@ pub struct ContainerLaunch {
     pub user: Option<String>,
     /// Whether `user` must be the account of a person, and not one of the system or of a team.
     pub needs_personal_user: bool,
+    /// Whether `user` is that of the framework's login, and stands for the user that the task has named.
+    pub has_framework_user: bool,
     /// The sandbox, to be created with mode 0750.
     pub directory: PathBuf,
     /// Path of the symbolic link to the latest sandbox.

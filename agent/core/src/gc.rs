@@ -233,10 +233,12 @@ impl Agent {
                 executor_id,
                 container_id,
                 age,
+                ended_tasks,
             } = sandbox;
             if self.containers.contains_key(&container_id) {
                 continue;
             }
+            self.recall_tasks(&framework_id, &container_id, ended_tasks);
             let Some(agent) = &self.state.id else { return };
             let run = SandboxPath::Run(framework_id.clone(), executor_id.clone(), container_id);
             let path = run.to_path(&self.config.work_dir, agent);
@@ -458,6 +460,7 @@ mod tests {
                 executor_id: "t".into(),
                 container_id,
                 age: config().gc_delay * 2,
+                ended_tasks: Vec::new(),
             }]));
             world.timer(Timer::Gc);
             assert!(removals(&mut world).is_empty());

@@ -216,7 +216,7 @@ pub struct Load {
 }
 
 /// A sandbox in the work directory.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct FoundSandbox {
     /// Its framework.
     pub framework_id: FrameworkId,
@@ -226,6 +226,8 @@ pub struct FoundSandbox {
     pub container_id: ContainerId,
     /// Time since its last change.
     pub age: Duration,
+    /// The tasks that have ended in it. They are read only for the latest sandboxes.
+    pub ended_tasks: Vec<v1::Task>,
 }
 
 /// Details about the end of a container.

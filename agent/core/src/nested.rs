@@ -75,6 +75,8 @@ pub struct NestedLaunch {
     pub container_info: Option<v1::ContainerInfo>,
     /// User who runs the command. `None` for the agent's own user.
     pub user: Option<String>,
+    /// Whether `user` is that of the framework's login, and stands for the user that the task has named.
+    pub has_framework_user: bool,
 }
 
 /// The reason why a [`ContainerCall`] is not carried out. `Display` gives the text for the client.

@@ -56,6 +56,7 @@ pub(crate) fn config() -> Config {
         executor_encryption: BTreeMap::new(),
         libprocess_ip: Some("127.0.0.1".into()),
         switch_user: true,
+        framework_users: true,
         http_command_executor: false,
         cpu_limits: false,
         mem_limits: false,

@@ -84,6 +84,16 @@ impl Viewer<'_> {
         Some(Arc::new(visible))
     }
 
+    /// Returns a task whose framework is forgotten, or `None` if it is hidden.
+    fn earlier_task(self, task: &Arc<Task>) -> Option<Arc<Task>> {
+        let owner = Owner::of(task.user.as_deref()?, &task.resources);
+        let mut visible = (self.may_see(Action::ViewTasks, owner)).then(|| Arc::clone(task))?;
+        if !self.reads_values(owner) {
+            Arc::make_mut(&mut visible).hide_values();
+        }
+        Some(visible)
+    }
+
     fn reads_values(self, owner: Owner<'_>) -> bool {
         self.acls.authorize_values(self.principal, owner).is_ok()
     }
@@ -187,6 +197,10 @@ impl Snapshot {
         if !viewer.may_all(&kinds) || !viewer.acls.shows_all_values(viewer.principal) {
             let visible = Arc::make_mut(&mut visible);
             visible.state = self.state.select(|framework| viewer.framework(framework));
+            let earlier = self.state.earlier_tasks.iter();
+            visible.state.earlier_tasks = earlier
+                .filter_map(|task| viewer.earlier_task(task))
+                .collect();
         }
         if !viewer.may_all(&[Action::ViewRoles]) {
             let state = &mut Arc::make_mut(&mut visible).state;

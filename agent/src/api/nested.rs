@@ -309,6 +309,7 @@ fn config(launch: NestedLaunch) -> ContainerConfig {
         has_result: false,
         task_data: Vec::new(),
         needs_personal_user: false,
+        has_framework_user: launch.has_framework_user,
         environment: Vec::new(),
         resources: ContainerResources::default(),
     }

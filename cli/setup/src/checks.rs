@@ -135,16 +135,22 @@ pub(crate) fn isolation() -> Result<()> {
         format!("Tasks run as the user {TASK_USER}. Create it with `useradd --system {TASK_USER}`.")
     };
     files::user(TASK_USER).map_err(advice)?;
+    if !is_in(SYSTEM_FOLDERS, "nft") {
+        return Err(
+            "An agent needs `nft` to close the ports of its tasks. Install the package nftables."
+                .into(),
+        );
+    }
     Ok(())
+}
+
+fn is_in(folders: &str, name: &str) -> bool {
+    let mut folders = folders.split(':');
+    folders.any(|folder| Path::new(folder).join(name).exists())
 }
 
 /// Returns a warning if this machine lacks the programs with which containers get a network of their own.
 pub(crate) fn bridge_programs() -> Option<String> {
-    let is_in = |folders: &str, name: &str| {
-        folders
-            .split(':')
-            .any(|folder| Path::new(folder).join(name).exists())
-    };
     let plugins = ["bridge", "host-local", "portmap"].into_iter();
     let mut missing: Vec<_> = plugins.filter(|name| !is_in(CNI_FOLDERS, name)).collect();
     missing.extend((!is_in(SYSTEM_FOLDERS, "iptables")).then_some("iptables"));

@@ -9,8 +9,8 @@ pub mod commands;
 
 pub use membership::authority::{new_key, parse_name};
 pub use membership::token::TokenKind;
-pub use membership::{Result, Secret, api, date, defaults, people, protocol, store, teams};
+pub use membership::{Result, Secret, api, date, defaults, people, protocol, roster, store, teams};
 use membership::{
-    authority, cluster, config, files, list, machine, now, relay, roster, services, token, upgrade,
+    authority, cluster, config, files, list, machine, now, relay, services, token, upgrade,
     zookeeper,
 };

@@ -13,6 +13,7 @@ use setup::api::{credentials, operate, selected};
 use setup::commands::{AddFramework, parse_gateway};
 use setup::people::{ListedPerson, Rank, hash_password};
 use setup::protocol::{FRAMEWORK_PREFIX, Listing, Password, Request};
+use setup::roster::MONITOR;
 
 use super::teams::with_access;
 use crate::output::{Format, note, print_hint, print_pretty, print_text};
@@ -37,7 +38,7 @@ enum LoginsCommand {
     Add(Add),
     /// Sets your own password for the pages. It asks for it, or reads a line of the standard input.
     Password,
-    /// Prints the password of a login, for a browser or for Prometheus.
+    /// Prints the password of a login, as for a browser.
     Show {
         /// The login, such as `admin` or `reader`.
         name: String,
@@ -59,6 +60,9 @@ enum LoginsCommand {
         remove: bool,
     },
     AddFramework(AddFramework),
+    /// Adds the login `monitoring/prometheus`, which reads only metrics, and prints its password.
+    #[command(after_help = "Example: mesos logins add-monitor > password")]
+    AddMonitor,
     /// Removes the login of a person, a program or a framework, and revokes its certificate.
     Remove {
         /// The login, or the framework's name.
@@ -162,9 +166,28 @@ impl Logins {
             Some(LoginsCommand::Reset { name }) => reset(name).await,
             Some(LoginsCommand::UnixUser { name, user, .. }) => set_unix_user(name, user).await,
             Some(LoginsCommand::AddFramework(command)) => command.run().await,
+            Some(LoginsCommand::AddMonitor) => add_monitor().await,
             Some(LoginsCommand::Remove { name }) => remove(name).await,
         }
     }
+}
+
+/// Prints the password for Prometheus. An existing one stays.
+async fn add_monitor() -> Result<(), Box<dyn Error>> {
+    let listing: Listing = operate(Request::List).await?;
+    let principal = MONITOR.to_owned();
+    let request = if listing.logins.contains_key(MONITOR) {
+        Request::ShowLogin(principal)
+    } else {
+        let secret = Secret::random();
+        Request::ResetLogin { principal, secret }
+    };
+    let password: Password = operate(request).await?;
+    note(&format!(
+        "This is the password of {MONITOR}. {}",
+        await_applied().await
+    ));
+    print_text(&format!("{}\n", password.secret.expose()))
 }
 
 /// Replaces a login's secret in the user's settings, if they have that login.

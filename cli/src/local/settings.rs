@@ -32,6 +32,10 @@ pub(super) fn complete(mut given: Vec<String>, work_dir: &Path) -> Result<Vec<St
     defaults.insert("reconfiguration_policy", "any".to_owned());
     admit_owners(&mut defaults);
     keep_supported_isolators(&mut defaults, &given, work_dir)?;
+    // A container that starts tasks would escape its confinement.
+    if defaults.contains_key("image_providers") {
+        defaults.insert("local_users_in_containers", "false".to_owned());
+    }
     drop_impossible_reserve(&mut defaults, work_dir)?;
 
     for (name, default) in defaults {

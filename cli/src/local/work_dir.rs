@@ -112,7 +112,8 @@ async fn end_tasks(agent_dir: &Path) -> Result<(), Problem> {
         set.push("--image_providers=docker".to_owned());
     }
     let flags = load(&agent::PROGRAM, &[], set)?;
-    agent::clean_up(&agent::read_options(&flags, |_| None)?).await
+    agent::end_containers(&agent::read_options(&flags, |_| None)?).await?;
+    Ok(())
 }
 
 /// Makes each link `slaves/ID/frameworks/ID/executors/ID/runs/latest` independent of the folder's place.

@@ -172,6 +172,13 @@ impl Authorization {
             let text = format!("Endpoint '{path}' is disabled by --firewall_rules\n");
             return Err(Response::text(403, text));
         }
+        if self.closes_unlisted && self.reads_only_metrics(principal) {
+            return if path.starts_with("/metrics") {
+                Ok(())
+            } else {
+                Err(Response::text(403, "This login reads only /metrics.\n"))
+            };
+        }
         let (action, object) = match path {
             "/flags" => (Action::ViewFlags, None),
             "/containers" | "/files/debug" | "/logging/toggle" | "/monitor/statistics" => {
@@ -192,6 +199,16 @@ impl Authorization {
             },
         };
         self.authorize(principal, action, object)
+    }
+
+    /// Returns whether the rules name `/metrics` for a principal, and deny it the wider `/metrics/snapshot`.
+    fn reads_only_metrics(&self, principal: Option<&str>) -> bool {
+        let acls = self.acls.load();
+        let wider = Some("/metrics/snapshot");
+        acls.lists(principal, Action::GetEndpoints, "/metrics")
+            && acls
+                .authorize(principal, Action::GetEndpoints, wider)
+                .is_err()
     }
 
     /// Reads the ACLs again whenever they have changed, and passes them to `changed`. Never returns.

@@ -180,6 +180,11 @@ pub fn notify_ready() {
 
 /// Waits for SIGINT or SIGTERM.
 pub async fn interrupted() {
+    next_interruption().await;
+}
+
+/// Like [`interrupted`], but returns the signal.
+pub async fn next_interruption() -> SignalKind {
     let (Ok(mut interrupt), Ok(mut terminate)) = (
         signal(SignalKind::interrupt()),
         signal(SignalKind::terminate()),
@@ -188,7 +193,7 @@ pub async fn interrupted() {
         return std::future::pending().await;
     };
     tokio::select! {
-        _ = interrupt.recv() => {}
-        _ = terminate.recv() => {}
+        _ = interrupt.recv() => SignalKind::interrupt(),
+        _ = terminate.recv() => SignalKind::terminate(),
     }
 }

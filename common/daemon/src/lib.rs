@@ -43,8 +43,8 @@ pub use daemon_flags as flags;
 pub use daemon_flags::text_file;
 pub use daemon_logging as logging;
 pub use launch::{
-    ExitReason, interrupted, load_flags, load_flags_with_help, log_ignored, main, notify_ready,
-    reload_flags, run, serve,
+    ExitReason, interrupted, load_flags, load_flags_with_help, log_ignored, main,
+    next_interruption, notify_ready, reload_flags, run, serve,
 };
 pub use local_users::{LOCAL_USERS, LocalUsers};
 pub use model::certificate_role::CertificateRole;

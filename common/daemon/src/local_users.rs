@@ -1,12 +1,14 @@
 //! Admits only some users of this machine to a port. Loopback alone is no protection, since all users share it.
 
+mod containers;
 mod socket_owner;
 
+use std::fs;
 use std::io;
 use std::iter;
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
 
-use procfs::process::{FDTarget, Process, all_processes};
+use procfs::process::{FDTarget, Process};
 use runtime::{Client, ConnectionCheck};
 
 use self::socket_owner::SocketOwner;
@@ -19,6 +21,12 @@ pub const LOCAL_USERS: &[Flag] = &[
         "Comma-separated IDs of the only users of this machine who may connect.\n\
          Clients on other machines are not affected.",
     ),
+    Flag::bool(
+        "local_users_in_containers",
+        "With --local_users, also admit processes in containers with an image.\n\
+         If false, those reach only the domain socket for executors. That needs root.",
+    )
+    .default("true"),
     Flag::integer(
         "local_users_parent",
         "With --local_users, also admit each process that descends from this process ID.",
@@ -28,12 +36,17 @@ pub const LOCAL_USERS: &[Flag] = &[
 const REFUSAL: &str =
     "This port is another user's. Start your own `mesos-local`, `mesos ui` or `mesos relay`.\n";
 
+const CONTAINER_REFUSAL: &str = "This port is closed to containers, which would become root through it. \
+                                 `mesos-local --local_users_in_containers` admits them.\n";
+
 /// The users of this machine who may connect.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LocalUsers {
     user_ids: Vec<u32>,
     /// The process whose descendants are admitted under any user, as a cluster's tasks must be.
     parent_pid: Option<i32>,
+    /// Whether those users and processes may also connect from a container.
+    admits_containers: bool,
 }
 
 impl LocalUsers {
@@ -42,6 +55,7 @@ impl LocalUsers {
         Self {
             user_ids: vec![user_id],
             parent_pid: None,
+            admits_containers: true,
         }
     }
 
@@ -61,6 +75,7 @@ impl LocalUsers {
             parent_pid: flags
                 .get::<Option<u32>>("local_users_parent")?
                 .map(u32::cast_signed),
+            admits_containers: flags.get("local_users_in_containers")?,
         }))
     }
 
@@ -76,23 +91,34 @@ impl LocalUsers {
         owner.map(drop).ok_or(io::ErrorKind::Unsupported.into())
     }
 
-    fn admits(&self, client: Client) -> io::Result<bool> {
+    /// Returns the reason why a client is not admitted, if there is one.
+    fn check(&self, client: Client) -> io::Result<Option<&'static str>> {
         let (peer, local) = match client {
             Client::Tcp { peer, local } => (peer, local),
             Client::Domain { user_id, pid } => {
-                let is_descendant = || pid.is_some_and(|pid| self.is_descendant(pid));
-                return Ok(self.user_ids.contains(&user_id) || is_descendant());
+                let is_admitted = self.user_ids.contains(&user_id)
+                    || pid.is_some_and(|pid| self.is_descendant(pid));
+                return Ok((!is_admitted).then_some(REFUSAL));
             }
         };
         let Some(owner) = SocketOwner::find(peer, local)? else {
             // The client is on another machine, or has closed its socket to hide its owner.
-            return Ok(peer.ip() != local.ip() && !local.ip().to_canonical().is_loopback());
+            let is_remote = peer.ip() != local.ip() && !local.ip().to_canonical().is_loopback();
+            return Ok((!is_remote).then_some(REFUSAL));
         };
-        let descendant_holds_socket = || {
-            let mut processes = all_processes().into_iter().flatten().flatten();
-            processes.any(|process| self.is_descendant(process.pid) && holds(&process, owner))
-        };
-        Ok(self.user_ids.contains(&owner.user_id) || descendant_holds_socket())
+        let is_listed = self.user_ids.contains(&owner.user_id);
+        if is_listed && self.admits_containers {
+            return Ok(None);
+        }
+        // A client can hide its socket from this search, so only a process that is found gets it admitted.
+        let holder = newest_processes()
+            .filter(|process| is_listed || self.is_descendant(process.pid))
+            .find(|process| holds(process, owner));
+        Ok(match holder {
+            None if !is_listed => Some(REFUSAL),
+            Some(holder) if self.admits_containers || !containers::contain(holder.pid)? => None,
+            _ => Some(CONTAINER_REFUSAL),
+        })
     }
 
     fn is_descendant(&self, pid: i32) -> bool {
@@ -105,11 +131,21 @@ impl LocalUsers {
 
 impl ConnectionCheck for LocalUsers {
     fn refusal(&self, client: Client) -> Option<String> {
-        match self.admits(client) {
-            Ok(is_admitted) => (!is_admitted).then(|| REFUSAL.to_owned()),
+        match self.check(client) {
+            Ok(refusal) => refusal.map(str::to_owned),
             Err(error) => Some(format!("Can't tell who has connected: {error}\n")),
         }
     }
+}
+
+/// Lists the processes by descending ID, since most clients are commands that have just started.
+fn newest_processes() -> impl Iterator<Item = Process> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    let mut pids: Vec<i32> = entries
+        .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+        .collect();
+    pids.sort_unstable();
+    pids.into_iter().rev().flat_map(Process::new)
 }
 
 /// Returns whether a process has a socket open.
@@ -210,5 +246,15 @@ mod tests {
         assert_eq!(as_descendant, None);
         assert!(as_stranger.is_some());
         assert_eq!(domain_refusals, [None, Some(REFUSAL.to_owned())]);
+    }
+
+    #[test]
+    fn a_process_of_the_host_is_admitted_where_containers_are_not() {
+        let (_client, _server, peer, local) = connect();
+        let users = LocalUsers {
+            admits_containers: false,
+            ..LocalUsers::only(own_id())
+        };
+        assert_eq!(users.refusal(Client::Tcp { peer, local }), None);
     }
 }

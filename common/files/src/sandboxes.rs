@@ -1,7 +1,7 @@
 //! The sandboxes on an agent's disk, including those whose executors the agent and its master have forgotten.
 //!
-//! A small file beside each sandbox names its owner, and a list has the times of removals. So a path is
-//! enough to serve a sandbox, to authorize its reader, and to say when it was removed.
+//! Small files beside each sandbox name its owner and its ended tasks, and a list has the times of removals. So a
+//! path is enough to serve a sandbox, to authorize its reader, and to say when it was removed.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write as _};
@@ -9,8 +9,10 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use messages::v1::Task;
 use model::acls::Owner;
 use runtime_core::percent;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 /// The header in which an agent tells the master the [`SandboxState`] of the requested path.
@@ -18,6 +20,10 @@ pub const STATE_HEADER: &str = "mesos-sandbox-v1";
 
 /// The current and the previous list of removals, in the work directory. A line has seconds since 1970 and a virtual path.
 const REMOVALS: [&str; 2] = ["meta/removed-v1", "meta/removed-v1.1"];
+
+/// The names of the files beside a sandbox, up to the dot before its container's ID. Both hold JSON.
+const OWNER_FILE: &str = "owner-v1";
+const TASKS_FILE: &str = "tasks-v1";
 
 /// Size at which the current list replaces the previous one.
 const MAX_REMOVALS_BYTES: u64 = 4 << 20;
@@ -57,7 +63,7 @@ impl SandboxOwner {
     ///
     /// If the file can't be written.
     pub fn write(&self, sandbox: &Path) -> io::Result<()> {
-        let file = owner_file(sandbox).ok_or(io::ErrorKind::InvalidInput)?;
+        let file = file_beside(sandbox, OWNER_FILE).ok_or(io::ErrorKind::InvalidInput)?;
         let folder = file.parent().unwrap_or(&file);
         DirBuilder::new()
             .recursive(true)
@@ -69,8 +75,7 @@ impl SandboxOwner {
     /// Returns the stored owner of a sandbox, or else the owner of its folder.
     pub fn read(sandbox: &Path) -> Option<Self> {
         let sandbox = sandbox.canonicalize().ok()?;
-        let stored = || serde_json::from_slice(&fs::read(owner_file(&sandbox)?).ok()?).ok();
-        stored().or_else(|| {
+        read_beside(&sandbox, OWNER_FILE).or_else(|| {
             let user = crate::names::user(sandbox.metadata().ok()?.uid());
             Some(Self { user, role: None })
         })
@@ -110,7 +115,7 @@ impl Sandboxes {
         folder.parent() == Some(&self.agents())
     }
 
-    /// Lists the removal of a sandbox, and deletes the file with its owner. Ignores any other folder.
+    /// Lists the removal of a sandbox, and deletes the files beside it. Ignores any other folder.
     ///
     /// # Errors
     ///
@@ -123,8 +128,10 @@ impl Sandboxes {
         let Some((sandbox, "")) = below.and_then(|it| split(it.get(it.find('/')?..)?)) else {
             return Ok(());
         };
-        // The file is usually gone already, with the executor's folder.
-        let _ = owner_file(folder).map(fs::remove_file);
+        // The files are usually gone already, with the executor's folder.
+        for name in [OWNER_FILE, TASKS_FILE] {
+            let _ = file_beside(folder, name).map(fs::remove_file);
+        }
         let _listing = self.listing.lock().unwrap_or_else(PoisonError::into_inner);
         let [current, previous] = REMOVALS.map(|it| self.work_dir.join(it));
         if current
@@ -183,10 +190,31 @@ fn split(shown: &str) -> Option<(&str, &str)> {
     is_sandbox.then_some((sandbox, rest.trim_start_matches('/')))
 }
 
-/// Returns the file with a sandbox's owner. It is in the executor's folder, where no task can write.
-fn owner_file(sandbox: &Path) -> Option<PathBuf> {
-    let name = format!("owner-v1.{}", sandbox.file_name()?.to_str()?);
+/// Stores the tasks that have ended in a sandbox, for as long as it exists.
+///
+/// # Errors
+///
+/// If the file can't be written.
+pub fn store_ended_tasks(sandbox: &Path, tasks: &[Task]) -> io::Result<()> {
+    let file = file_beside(sandbox, TASKS_FILE).ok_or(io::ErrorKind::InvalidInput)?;
+    let mut file = append_to(&file)?;
+    file.set_len(0)?;
+    file.write_all(&serde_json::to_vec(&tasks)?)
+}
+
+/// Returns the tasks of [`store_ended_tasks`], if they were stored whole.
+pub fn ended_tasks(sandbox: &Path) -> Vec<Task> {
+    read_beside(sandbox, TASKS_FILE).unwrap_or_default()
+}
+
+/// Returns the path of a file about a sandbox. It is in the executor's folder, where no task can write.
+fn file_beside(sandbox: &Path, name: &str) -> Option<PathBuf> {
+    let name = format!("{name}.{}", sandbox.file_name()?.to_str()?);
     Some(sandbox.ancestors().nth(2)?.join(name))
+}
+
+fn read_beside<T: DeserializeOwned>(sandbox: &Path, name: &str) -> Option<T> {
+    serde_json::from_slice(&fs::read(file_beside(sandbox, name)?).ok()?).ok()
 }
 
 fn append_to(file: &Path) -> io::Result<File> {

@@ -4,3 +4,4 @@
 pub mod library_path;
 pub mod output;
 pub mod times;
+pub mod users;

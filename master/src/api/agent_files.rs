@@ -134,7 +134,7 @@ fn address(
     let snapshot = published.load();
     let access =
         Access::to(&snapshot, request.principal(), file).map_err(|error| refusal(&error))?;
-    let address = access::locate(&snapshot, &agent_name::resolve(&snapshot, agent)?)?;
+    let address = access::locate(&snapshot, &agent_name::resolve(&snapshot, agent)?, file)?;
     let mut target = format!("/{path}?path={}", percent::encode(file));
     for name in ["offset", "length", "file", "lines", "since", "cursor"] {
         if let Some(value) = request.query(name) {

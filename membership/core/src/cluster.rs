@@ -103,7 +103,11 @@ impl Cluster {
         };
         let certificate =
             certified_at.map(|now| self.authority.certify(member, address, names, now));
+        let joined = roster.machines.keys().copied();
+        let joined = joined.filter(|machine| roster.machine(*machine).is_some());
+        let machines = joined.chain(servers.iter().copied()).map(Into::into);
         Ok(Grant {
+            machines: Some(machines.collect()),
             servers: servers.to_vec(),
             has_majority: roster.joined_servers().count() >= roster.majority(),
             hashes: hashes.collect(),

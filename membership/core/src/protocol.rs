@@ -12,6 +12,9 @@ use serde::{Deserialize, Serialize};
 use crate::authority::Member;
 pub use crate::authority::PublicKey;
 use crate::cluster::Cluster;
+use extensions::machine_addresses::MachineAddresses;
+pub use model::teams::FRAMEWORK_PREFIX;
+
 use crate::defaults::Adopted;
 use crate::people::{ListedPerson, Rank, TeamAccess};
 use crate::roster::Entry;
@@ -25,9 +28,6 @@ use crate::token::TokenKind;
 pub const PORT: u16 = 5055;
 /// The port of `mesos-agent`.
 pub const AGENT_PORT: u16 = 5051;
-
-/// The start of the principals of frameworks. The rules name them all as `frameworks/%`.
-pub const FRAMEWORK_PREFIX: &str = "frameworks/";
 
 /// The facts that a server tells everybody.
 #[derive(Debug, Serialize, Deserialize)]
@@ -286,6 +286,9 @@ pub struct Grant {
     /// Whether the server is cut off from most others, which may know more.
     #[serde(default)]
     pub is_from_minority: bool,
+    /// The addresses of all machines, which the ports of tasks answer. Release 1.15 sends none.
+    #[serde(default)]
+    pub machines: Option<MachineAddresses>,
 }
 
 /// The part of its latest grant that a machine keeps, for servers that know less than the one that sent it.

@@ -25,6 +25,8 @@ pub const FORMAT: u32 = 5;
 pub const ADMIN: &str = "admin";
 /// The login that may look.
 pub const READER: &str = "reader";
+/// The login that reads metrics, and nothing else. A roster has it on request. No person can have its name.
+pub const MONITOR: &str = "monitoring/prometheus";
 /// The login of `mesos-scheduler` at the master.
 pub const SCHEDULER: &str = "scheduler";
 /// The login by which commands on a machine read the metrics of its daemons. The roster doesn't have it.

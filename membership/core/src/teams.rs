@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use extensions::hosted::user_grant;
 use model::acls::{Acls, Action, PORT_PREFIX, PUBLISH_PORTS, TEAM_PREFIX};
-use model::host_secret::hash;
 use model::teams::TaskLogin;
 pub use model::teams::{role, user};
 use serde::{Deserialize, Serialize};
@@ -50,10 +49,6 @@ const ON_ROLE: [Action; 4] = [
     Action::ReserveResources,
     Action::ResizeVolumes,
 ];
-
-/// The first ID of a team's user, and the number of such IDs. They are above those of containers' user namespaces.
-const FIRST_ID: u32 = 1_900_000_000;
-const IDS: u32 = 200_000_000;
 
 /// A right that a team has besides those of every team.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -207,12 +202,6 @@ pub fn rules(
         .collect()
 }
 
-/// Returns the ID of a team's user and group. It follows from the name, so all machines agree on it.
-pub fn id(team: &str) -> u32 {
-    let start = String::from_iter(hash(team).chars().take(8));
-    FIRST_ID + u32::from_str_radix(&start, 16).unwrap_or_default() % IDS
-}
-
 #[cfg(test)]
 mod tests {
     use extensions::hosted::may_run_as;
@@ -223,11 +212,6 @@ mod tests {
     fn right(action: &str, object: Option<&str>) -> Right {
         let (action, object) = (action.to_owned(), object.map(str::to_owned));
         Right { action, object }
-    }
-
-    #[test]
-    fn later_releases_give_a_team_the_same_id() {
-        assert_eq!(id("shop"), 2_075_025_107);
     }
 
     #[test]

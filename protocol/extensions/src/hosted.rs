@@ -103,7 +103,10 @@ pub fn check_user_name(user: &str) -> Result<(), String> {
         Err(format!(
             "A Unix user's name has up to {MAX_USER_BYTES} letters, digits, '-', '_', '.' and '@', and is not a number"
         ))
-    } else if SYSTEM_USERS.contains(&user) || user.starts_with(&teams::user("")) {
+    } else if SYSTEM_USERS.contains(&user)
+        || user.starts_with(&teams::user(""))
+        || user.starts_with(teams::FRAMEWORK_USER_PREFIX)
+    {
         Err(format!(
             "'{user}' belongs to the system or to a team, not to a person"
         ))

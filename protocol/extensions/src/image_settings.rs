@@ -2,8 +2,9 @@
 //!
 //! Any framework can set that label, so no setting in it may give a task more rights.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::net::IpAddr;
 use std::path::PathBuf;
 
 use messages::v1::Labels;
@@ -19,6 +20,14 @@ pub const REQUIREMENT_URI: &str = "/this-task-needs-an-agent-of-mesos-1.13-or-la
 
 /// The file in a task's sandbox with a [`LeftFiles`] on each line.
 pub const LEFT_FILES: &str = ".mesos-left-files";
+
+/// The name that stands for all capabilities.
+pub const ALL_CAPABILITIES: &str = "ALL";
+
+/// The address that stands for a container's machine.
+const HOST_GATEWAY: &str = "host-gateway";
+
+const MAX_HOST_NAME_BYTES: usize = 253;
 
 /// Maximum number of folders in memory.
 const MAX_TMPFS: usize = 32;
@@ -48,6 +57,70 @@ pub struct ImageSettings {
     /// names the ID gets them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lasting: Option<FilesId>,
+    /// The capabilities that its root loses, by Docker's names without `CAP_`, or [`ALL_CAPABILITIES`].
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub dropped_capabilities: BTreeSet<String>,
+    /// Maximum number of its processes and threads. The agent's own limit holds, too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_processes: Option<u32>,
+    /// The signal that asks it to end, in place of the image's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stop_signal: Option<String>,
+    /// Further lines of its `/etc/hosts`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub extra_hosts: Vec<ExtraHost>,
+    /// Whether its private network keeps it from other members, or from the outside. The agents that would not do that
+    /// refuse this key.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_separated: bool,
+}
+
+/// A host name with its address. Its text is `NAME:ADDRESS`, as with `docker run --add-host`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub struct ExtraHost {
+    name: String,
+    /// `None` stands for the container's machine.
+    address: Option<IpAddr>,
+}
+
+/// A text that is no [`ExtraHost`].
+#[derive(Debug, Clone, Copy, thiserror::Error)]
+#[error("must be NAME:ADDRESS, with an IP address or '{HOST_GATEWAY}'")]
+pub struct InvalidExtraHost;
+
+impl ExtraHost {
+    /// Returns its line for `/etc/hosts` in a container that reaches its machine at `gateway`.
+    pub fn line(&self, gateway: IpAddr) -> String {
+        format!("{} {}\n", self.address.unwrap_or(gateway), self.name)
+    }
+}
+
+impl TryFrom<String> for ExtraHost {
+    type Error = InvalidExtraHost;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        let (name, address) = text.split_once([':', '=']).ok_or(InvalidExtraHost)?;
+        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+        if !(1..=MAX_HOST_NAME_BYTES).contains(&name.len()) || !name.bytes().all(is_plain) {
+            return Err(InvalidExtraHost);
+        }
+        let address = match address.trim_matches(['[', ']']) {
+            HOST_GATEWAY => None,
+            address => Some(address.parse().map_err(|_| InvalidExtraHost)?),
+        };
+        let name = name.to_owned();
+        Ok(Self { name, address })
+    }
+}
+
+impl From<ExtraHost> for String {
+    fn from(ExtraHost { name, address }: ExtraHost) -> Self {
+        match address {
+            Some(address) => format!("{name}:{address}"),
+            None => format!("{name}:{HOST_GATEWAY}"),
+        }
+    }
 }
 
 /// The options of a folder in memory. The defaults are those of `docker run --tmpfs`.

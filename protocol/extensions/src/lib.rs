@@ -20,6 +20,7 @@
 //! | [`hosted`] | the scheduler | the request that the master confine a team's batches, and their owners |
 //! | [`team_usage`] | both, and the master | what each team holds, and its limits |
 //! | [`transfers`] | commands, agents and the fetcher | the terms on which they copy the data of volumes |
+//! | [`machine_addresses`] | the scheduler, and membership | the machines that unpublished ports answer |
 //! | [`task_names`], [`machine_names`] | both | the names under which people see tasks and machines |
 //!
 //! The scheduler times all its requests with an [`exchange::Exchange`]. Frameworks use further extensions, which are in `model`.
@@ -33,6 +34,7 @@ pub mod hosted;
 pub mod image_settings;
 pub mod images;
 pub mod launches;
+pub mod machine_addresses;
 pub mod machine_names;
 pub mod networks;
 pub mod output;
@@ -46,8 +48,12 @@ pub mod transfers;
 use messages::v1::{Label, Labels};
 use model::release::sort_key;
 
-/// The first release whose agents have all extensions.
+/// The first release whose agents have the extensions.
 pub const FIRST_RELEASE: &str = "1.15";
+
+/// The first release whose agents separate the members of a network, and know `cap_drop`, `pids_limit`, `stop_signal` and
+/// `extra_hosts`.
+pub const FIRST_RELEASE_WITH_SEPARATION: &str = "1.16";
 
 /// Returns whether an agent of this release has the extensions. Those of Apache Mesos end with 1.11, and have none.
 pub fn is_supported_by(release: &str) -> bool {

@@ -43,6 +43,9 @@ const GROUP_LABEL: &str = "group";
 /// The label of a [`request`] with a port such as `5432/tcp` that the container's own machine may reach.
 const MACHINE_PORT_LABEL: &str = "machine_port";
 
+/// The label of a [`request`] whose container gets no way out of its networks.
+const INTERNAL_LABEL: &str = "internal";
+
 /// Returns the entry of `network_infos` that asks for a group's network. It follows that of the bridge, which is the
 /// container's way out. Only the mapped ports can be reached through the bridge. Further entries of this kind ask for
 /// the networks of other groups.
@@ -66,6 +69,16 @@ pub fn open_to_machine(request: &mut NetworkInfo, protocol: &str, port: u16) {
         key: MACHINE_PORT_LABEL.to_owned(),
         value: Some(format!("{port}/{protocol}")),
     });
+}
+
+/// Asks that the container of a [`request`] open no connection outside of its networks.
+pub fn mark_internal(request: &mut NetworkInfo) {
+    crate::add(&mut request.labels, INTERNAL_LABEL, "true".to_owned());
+}
+
+/// Returns whether a request has the mark of [`mark_internal`].
+pub fn is_internal(request: &NetworkInfo) -> bool {
+    request.name() == NETWORK && crate::find(request.labels.as_ref(), INTERNAL_LABEL).is_some()
 }
 
 /// Adds a name of the container's service to the [`request`] for its own network.

@@ -1,9 +1,10 @@
-//! The role and the user of a team, and the logins of tasks.
+//! The roles and Unix users of teams, the Unix users of frameworks, and the logins of tasks.
 
 use messages::v1::{Label, Labels};
 use sha2::{Digest as _, Sha256};
 
 use crate::acls::TEAM_PREFIX;
+use crate::host_secret::hash;
 
 /// The label by which a task has a [`TaskLogin`]. Its value is that of [`login_label`].
 pub const LOGIN_LABEL: &str = "mesos.login";
@@ -16,8 +17,22 @@ pub const MEMORY_QUOTA_LABEL: &str = "mesos.memory_quota";
 /// the tasks that it may kill for that quota.
 pub const BOUNDED_LABEL: &str = "mesos.bounded_limits";
 
-/// The Unix user of tasks outside of teams.
+/// The Unix user of the administrator's tasks. For a framework's login, it stands for the [`framework_user`].
 pub const DEFAULT_USER: &str = "nobody";
+
+/// The start of the principals of frameworks. The rules name them all as `frameworks/%`.
+pub const FRAMEWORK_PREFIX: &str = "frameworks/";
+
+/// The start of the names of their Unix users.
+pub const FRAMEWORK_USER_PREFIX: &str = "framework-";
+
+/// Maximum length of a Unix user's name that `useradd` accepts.
+const MAX_USER_BYTES: usize = 32;
+
+/// The first ID of the Unix users that we create, and the number of such IDs. They are above those of containers' user
+/// namespaces.
+const FIRST_UNIX_ID: u32 = 1_900_000_000;
+const UNIX_IDS: u32 = 200_000_000;
 
 /// The start of the principals of tasks.
 const TASK_PREFIX: &str = "tasks/";
@@ -38,6 +53,24 @@ pub fn is_bounded(labels: Option<&Labels>) -> bool {
 /// Returns the Unix user of a team's tasks.
 pub fn user(team: &str) -> String {
     format!("team-{team}")
+}
+
+/// Returns the Unix user of a framework's login, or `None` for any other principal. A name that `useradd` might refuse
+/// is replaced by a hash.
+pub fn framework_user(principal: &str) -> Option<String> {
+    let name = principal.strip_prefix(FRAMEWORK_PREFIX)?;
+    let user = format!("{FRAMEWORK_USER_PREFIX}{name}");
+    let is_plain = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_');
+    if user.len() <= MAX_USER_BYTES && user.bytes().all(is_plain) {
+        return Some(user);
+    }
+    Some(format!("{FRAMEWORK_USER_PREFIX}{:.16}", hash(name)))
+}
+
+/// Returns the ID of an owner's Unix user and group. It follows from the owner's name, so all machines agree on it.
+pub fn unix_id(owner: &str) -> u32 {
+    let start = format!("{:.8}", hash(owner));
+    FIRST_UNIX_ID + u32::from_str_radix(&start, 16).unwrap_or_default() % UNIX_IDS
 }
 
 /// Returns the role of a team's tasks, which has its quota.
@@ -103,6 +136,18 @@ mod tests {
         }
         for other in ["teams/shop/ann", "tasks/a/b", "tasks/teams/shop/a/b"] {
             assert_eq!(TaskLogin::parse(other), None);
+        }
+    }
+
+    #[test]
+    fn later_releases_give_an_owner_the_same_user() {
+        assert_eq!(unix_id("shop"), 2_075_025_107);
+        let user = |principal: &str| framework_user(principal).unwrap();
+        assert_eq!(user("frameworks/spark"), "framework-spark");
+        assert_eq!(framework_user("teams/shop/ann"), None);
+        let long = format!("frameworks/{}", "a".repeat(30));
+        for principal in ["frameworks/Spark", "frameworks/spark.2", &long] {
+            assert_eq!(user(principal).len(), FRAMEWORK_USER_PREFIX.len() + 16);
         }
     }
 }

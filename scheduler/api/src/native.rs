@@ -29,12 +29,10 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         ("GET", ["addresses", path @ ..]) => ok(&InstanceAddresses::all(find(state, path)?, now)),
         ("GET", ["history", path @ ..]) => ok(&VersionStatus::all(find(state, path)?, state)),
         ("DELETE", ["groups", path @ ..]) if !destroys_volumes(call)? => {
-            let group = name(path)?;
-            let retired = members(state, &group).map(|member| Change::Retire(member.name.clone()));
-            change_group(call, &group, retired.collect())
+            retire(call, path, members(state, &name(path)?).collect())
         }
         ("DELETE", ["groups", path @ ..]) => remove_group(call, &name(path)?),
-        ("POST", ["retire", path @ ..]) => retire(call, path),
+        ("POST", ["retire", path @ ..]) => retire(call, path, selected(state, path)?),
         ("POST", ["restart-group", path @ ..]) => restart_group(call, &name(path)?),
         ("DELETE", ["workloads", path @ ..]) if !destroys_volumes(call)? => {
             change(Change::Retire(existing(state, path)?))
@@ -341,9 +339,10 @@ fn destroys_volumes(call: &Call<'_>) -> Result<bool, Error> {
 }
 
 /// Removes a service or job, or all those of a group, and leaves their volumes.
-fn retire(call: &Call<'_>, path: &[&str]) -> Handled {
-    let names = selected(call.state, path)?.into_iter();
-    let changes = names.map(|workload| Change::Retire(workload.name.clone()));
+fn retire(call: &Call<'_>, path: &[&str], workloads: Vec<&Workload>) -> Handled {
+    let changes = workloads
+        .into_iter()
+        .map(|workload| Change::Retire(workload.name.clone()));
     change_group(call, &name(path)?, changes.collect())
 }
 

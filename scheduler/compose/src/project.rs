@@ -80,7 +80,7 @@ impl Project {
             if !is_enabled {
                 disabled.insert(name.to_owned());
             } else if services.len() < extensions::networks::MAX_SERVICES {
-                services.insert(name.to_owned(), Service::read(field, &context));
+                services.insert(name.to_owned(), Service::read(name, field, &context));
             } else {
                 field.refuse(&format!(
                     "exceeds the limit of {} services",

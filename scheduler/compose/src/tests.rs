@@ -4,6 +4,7 @@ mod bad_input;
 mod manual;
 mod meaning;
 mod mounts;
+mod protection;
 mod variables;
 
 use std::collections::BTreeMap;

@@ -135,6 +135,15 @@ fn add_container(service: &Service, definition: &mut Definition) {
     if let Some(grace) = &service.stop_grace {
         definition.set("kill_grace", &grace.place, time(grace.value));
     }
+    definition.copy("stop_signal", service.stop_signal.as_ref());
+    definition.copy("pids_limit", service.isolation.pids_limit.as_ref());
+    let dropped = &service.isolation.dropped;
+    if !dropped.value.is_empty() {
+        definition.set("cap_drop", &dropped.place, json!(dropped.value));
+    }
+    for host in &service.extra_hosts {
+        definition.push("extra_hosts", &host.place, host.value.as_str());
+    }
     let At {
         place,
         value: ulimits,

@@ -75,6 +75,8 @@ pub struct ProxyConfig {
 pub struct Routing {
     /// The `host:port` of the instances behind each published port.
     pub lists: OrdMap<PublishedPort, Arc<[String]>>,
+    /// Those of these ports that are open only for `uses`. They answer no strangers.
+    pub internal: OrdSet<PublishedPort>,
     /// The `host:port` at which each proxy takes the lists, by its task's ID.
     pub proxies: OrdMap<TaskId, String>,
     /// The key that signs the lists.

@@ -16,7 +16,8 @@ use tokio::time::{sleep, timeout};
 
 use super::ports::Ports;
 use super::wire::{
-    self, GREETING, Introduction, Lists, MAX_GREETING_BYTES, MAX_LINE_BYTES, Signer, read_line,
+    self, AUDIENCE_SEPARATOR, Audience, GREETING, Introduction, Lists, MAX_GREETING_BYTES,
+    MAX_LINE_BYTES, Signer, read_line,
 };
 use super::{ACCEPT_RETRY, log};
 
@@ -35,6 +36,8 @@ pub trait Table {
     fn lists(&self) -> Lists;
     /// Replaces them.
     fn replace(&self, lists: Lists);
+    /// Sets the clients that the ports answer.
+    fn restrict(&self, audience: Audience);
     /// Returns the state of the ports.
     fn report(&self) -> Report;
     /// Returns the text for Prometheus.
@@ -57,6 +60,10 @@ impl Table for Ports {
     fn replace(&self, lists: Lists) {
         self.replace(lists);
         self.counters().lists.increment();
+    }
+
+    fn restrict(&self, audience: Audience) {
+        self.restrict(audience);
     }
 
     fn report(&self) -> Report {
@@ -146,6 +153,7 @@ impl<T: Table> Control<T> {
             release: RELEASE.to_owned(),
             has_all_ports: true,
             has_direct_ports: true,
+            has_audience: true,
         };
         let mut answer = serde_json::to_string(&introduction)? + "\n";
         loop {
@@ -158,8 +166,13 @@ impl<T: Table> Control<T> {
                 return Ok(());
             }
             let body = signer.verify(&line).ok_or_else(wrong_signature)?;
-            if !body.is_empty() {
-                self.ports.replace(serde_json::from_str(body)?);
+            let (lists, audience) = body.split_once(AUDIENCE_SEPARATOR).unwrap_or((body, ""));
+            // Nothing is awaited in between, so a new port accepts nobody before it has its audience.
+            if !lists.is_empty() {
+                self.ports.replace(serde_json::from_str(lists)?);
+            }
+            if !audience.is_empty() {
+                self.ports.restrict(serde_json::from_str(audience)?);
             }
             answer = serde_json::to_string(&self.ports.report())? + "\n";
         }

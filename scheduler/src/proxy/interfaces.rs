@@ -1,7 +1,9 @@
-//! The addresses on which the proxy listens.
+//! The addresses on which the proxy listens, and those from which its own machine connects.
 
+use std::fs;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+use ipnet::IpNet;
 use nix::ifaddrs::getifaddrs;
 
 /// The default bridges of Docker and of the Mesos containerizer.
@@ -34,4 +36,25 @@ pub(super) fn machine_addresses(has_ipv6: bool) -> Vec<IpAddr> {
         four.or(six.map(IpAddr::from))
     });
     ips.collect()
+}
+
+/// Returns the machine's own addresses, and the subnets of its containers.
+pub(super) fn local_networks() -> Vec<IpNet> {
+    let all = getifaddrs().into_iter().flatten();
+    let bridges = all.filter_map(|interface| {
+        let address = interface.address?.as_sockaddr_in()?.ip();
+        let mask = interface.netmask?.as_sockaddr_in()?.ip();
+        let subnet = IpNet::with_netmask(address.into(), mask.into()).ok()?;
+        has_only_containers(&interface.interface_name).then_some(subnet)
+    });
+    let own = machine_addresses(true).into_iter().map(IpNet::from);
+    own.chain(bridges).collect()
+}
+
+/// Returns whether an interface is a bridge to containers. Docker and the CNI plugins give their links this prefix, and a
+/// bridge to the machine's neighbours has another port.
+fn has_only_containers(interface: &str) -> bool {
+    let ports = fs::read_dir(format!("/sys/class/net/{interface}/brif"));
+    let is_link = |port: fs::DirEntry| port.file_name().as_encoded_bytes().starts_with(b"veth");
+    BRIDGES.contains(&interface) || ports.is_ok_and(|ports| ports.flatten().all(is_link))
 }

@@ -19,6 +19,7 @@ impl Counter {
 pub(super) struct Counters {
     pub(super) accepted: Counter,
     pub(super) over_limit: Counter,
+    pub(super) strangers: Counter,
     pub(super) unserved: Counter,
     pub(super) connect_failures: Counter,
     pub(super) flows: Counter,
@@ -41,6 +42,11 @@ impl Counters {
                 "connections_over_limit_total",
                 &self.over_limit,
                 "Connections closed at a limit.",
+            ),
+            (
+                "connections_of_strangers_total",
+                &self.strangers,
+                "Connections closed because the port is only for `uses`.",
             ),
             (
                 "connections_unserved_total",

@@ -7,6 +7,7 @@
 
 mod balancer;
 mod control;
+mod insiders;
 mod interfaces;
 mod metrics;
 mod ports;
@@ -28,7 +29,7 @@ use tokio::net::TcpListener;
 
 pub use control::{Control, Table};
 use ports::Ports;
-pub use wire::{Lists, Signer};
+pub use wire::{Audience, Lists, Signer};
 
 /// Time for which connections may go on after a request to end.
 const SHUTDOWN_GRACE: Duration = Duration::from_secs(2);

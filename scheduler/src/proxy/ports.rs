@@ -16,9 +16,10 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
 use super::balancer::{Address, Balancer};
+use super::insiders::Insiders;
 use super::interfaces::{bridge_address, listen_address, machine_addresses};
 use super::metrics::Counters;
-use super::wire::Lists;
+use super::wire::{Audience, Lists};
 use super::{log, tcp, udp};
 
 /// Maximum number of connections. Each has two buffers of 8 kB. Further ones are reset at once.
@@ -68,6 +69,7 @@ pub(super) struct Shared {
     /// The datagram that is being forwarded.
     pub(super) datagram: RefCell<Vec<u8>>,
     pub(super) counters: Counters,
+    pub(super) insiders: Insiders,
     pub(super) started: Instant,
 }
 
@@ -82,6 +84,8 @@ struct Port {
 /// The part of a port that its clients share. Connections outlive the port, and flows don't.
 pub(super) struct Route {
     pub(super) balancer: RefCell<Balancer>,
+    /// Whether it answers only [`Insiders`]. Only ports of TCP are.
+    pub(super) is_internal: Cell<bool>,
     /// The permits for [`MAX_PORT_CLIENTS`].
     pub(super) clients: Arc<Semaphore>,
     pub(super) flows: udp::Flows,
@@ -108,6 +112,7 @@ impl Ports {
                 udp_routes: RefCell::default(),
                 datagram: RefCell::new(vec![0; udp::MAX_DATAGRAM_BYTES]),
                 counters: Counters::default(),
+                insiders: Insiders::default(),
                 started: Instant::now(),
             }),
         }
@@ -128,6 +133,17 @@ impl Ports {
         let udp = ports.iter().filter(|it| it.0.protocol == Protocol::Udp);
         let routes = udp.map(|it| Rc::downgrade(&it.1.route));
         self.shared.udp_routes.replace(routes.collect());
+    }
+
+    /// Sets the clients that the ports answer. Connections go on.
+    pub(super) fn restrict(&self, audience: Audience) {
+        self.shared.insiders.machines.replace(audience.machines);
+        let ports = self.ports.borrow();
+        for (id, is_internal) in audience.is_internal {
+            if let Some(port) = ports.get(&id) {
+                port.route.is_internal.set(is_internal);
+            }
+        }
     }
 
     /// Returns the addresses on which a port should be open.
@@ -351,6 +367,7 @@ impl Port {
         Self {
             route: Rc::new(Route {
                 balancer: RefCell::default(),
+                is_internal: Cell::default(),
                 clients: Arc::new(Semaphore::new(MAX_PORT_CLIENTS)),
                 flows: udp::Flows::default(),
                 shared: Rc::clone(shared),

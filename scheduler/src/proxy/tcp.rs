@@ -53,10 +53,14 @@ impl Route {
     async fn accept(self: Rc<Self>, listener: TcpListener) {
         let counters = &self.shared.counters;
         loop {
-            let Ok((client, _)) = listener.accept().await else {
+            let Ok((client, peer)) = listener.accept().await else {
                 sleep(ACCEPT_RETRY).await;
                 continue;
             };
+            if self.is_internal.get() && !self.shared.insiders.include(peer.ip()) {
+                counters.strangers.increment();
+                continue;
+            }
             counters.accepted.increment();
             let limits = [&self.clients, &self.shared.connections];
             let permits = limits.map(|it| Arc::clone(it).try_acquire_owned());

@@ -9,6 +9,8 @@
 //! proxy:     {"ports":{"8000":null}}                 its report
 //! ```
 //!
+//! After its lists, or in their place, a line may have a tab and an [`Audience`].
+//!
 //! The scheduler connects, so a proxy needs no login, no certificate and no way to find the leader. A signature covers
 //! the challenge and the line's number, which is the version of its lists: no line is valid twice.
 
@@ -18,6 +20,7 @@ use std::io;
 use aws_lc_rs::hmac;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use extensions::machine_addresses::MachineAddresses;
 use scheduler_core::proxy::PublishedPort;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufRead, AsyncBufReadExt as _, AsyncReadExt as _};
@@ -44,6 +47,21 @@ pub(crate) struct Introduction {
     /// Without these two, a scheduler of release 1.15 withholds UDP, loopback and direct ports.
     pub(crate) has_all_ports: bool,
     pub(crate) has_direct_ports: bool,
+    /// Whether it reads an [`Audience`]. The proxies of release 1.15 don't.
+    #[serde(default)]
+    pub(crate) has_audience: bool,
+}
+
+/// Separates the lists from the audience. JSON on one line has none.
+pub(crate) const AUDIENCE_SEPARATOR: char = '\t';
+
+/// The clients that the ports answer.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Audience {
+    /// For each port, whether it answers only `machines` and the proxy's own containers. Other ports stay as they are.
+    pub is_internal: BTreeMap<PublishedPort, bool>,
+    /// The machines that have proxies. Empty while no port is internal.
+    pub machines: MachineAddresses,
 }
 
 /// Signs or verifies the lines of one connection, in their order.

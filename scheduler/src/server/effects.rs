@@ -256,7 +256,7 @@ impl Leader {
         );
     }
 
-    fn cluster(&self, context: &Context<'_, Self>) -> Cluster {
+    pub(super) fn cluster(&self, context: &Context<'_, Self>) -> Cluster {
         let master = self.driver.master_authority().unwrap_or_default();
         Cluster::on(context.node().clone(), &master, self.authorization.clone())
     }

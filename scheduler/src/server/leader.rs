@@ -254,7 +254,7 @@ impl Leader {
         self.master_timer = Some(context.after(MASTER_TIMEOUT, Self::miss_master));
     }
 
-    fn fail(&mut self, reason: String, context: &mut Context<'_, Self>) {
+    pub(super) fn fail(&mut self, reason: String, context: &mut Context<'_, Self>) {
         self.has_failed = true;
         self.driver.stop();
         context.send_local(&self.candidate, Failed(reason));
@@ -471,6 +471,7 @@ impl SchedulerActor for Leader {
         }
         self.announce_roles();
         self.feed(Input::Subscribed(id.into()), context);
+        self.check_user(id, context);
         // The calls of an earlier session get no answers, although they may have arrived.
         for task in mem::take(&mut self.acknowledging).into_values() {
             self.feed(Input::Acknowledged(task), context);

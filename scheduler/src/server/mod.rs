@@ -28,6 +28,7 @@ mod probe;
 #[allow(clippy::disallowed_methods)]
 mod proxies;
 pub mod store;
+mod task_user;
 mod teams;
 pub mod uploads;
 #[allow(clippy::disallowed_methods)]

@@ -403,6 +403,10 @@ impl Options {
             (LABEL, Some(PROGRAM.name)),
             (model::abilities::LABEL, Some("true")),
             (model::claims::KEEP_PLACES_LABEL, Some("true")),
+            (
+                model::validation::framework::CHANGES_USER_LABEL,
+                Some("true"),
+            ),
             (webui::SUMMARY_LABEL, Some("/summary")),
             (webui::PUBLIC_URL_LABEL, self.public_url.as_deref()),
             (uploads::STORES_LABEL, stores.as_deref()),

@@ -17,7 +17,8 @@ use tracing::warn;
 
 use super::leader::Leader;
 use crate::proxy::wire::{
-    GREETING, Introduction, Lists, MAX_GREETING_BYTES, MAX_LINE_BYTES, Signer, read_line,
+    AUDIENCE_SEPARATOR, Audience, GREETING, Introduction, Lists, MAX_GREETING_BYTES,
+    MAX_LINE_BYTES, Signer, read_line,
 };
 
 /// Time for a proxy to answer.
@@ -51,16 +52,25 @@ local_message!(
 /// The connections to all proxies.
 #[derive(Default)]
 pub(super) struct Proxies {
-    /// The latest lists, also as JSON.
-    latest: (Routing, Arc<str>),
+    latest: Version,
     /// The connection to the proxy with each task.
     links: BTreeMap<TaskId, LinkHandle>,
+}
+
+/// All that the proxies must know at one time.
+#[derive(Clone, Default)]
+struct Version {
+    routing: Routing,
+    /// Its lists, as JSON.
+    lists: Arc<str>,
+    /// Its [`Audience`], as JSON.
+    audience: Arc<str>,
 }
 
 struct LinkHandle {
     /// The latest lists, so a slow proxy skips versions. Each link has its own channel: a shared one wakes its
     /// receivers in a random order, which no simulation could repeat.
-    lists: watch::Sender<(Routing, Arc<str>)>,
+    lists: watch::Sender<Version>,
     /// Known from the first connection on.
     release: Option<ProxyRelease>,
     /// Dropping it ends the connection.
@@ -73,7 +83,7 @@ struct Link {
     task: TaskId,
     address: String,
     key: Vec<u8>,
-    lists: watch::Receiver<(Routing, Arc<str>)>,
+    lists: watch::Receiver<Version>,
     /// The latest report to the leader, once there was one.
     report: Option<Option<Report>>,
 }
@@ -94,11 +104,20 @@ impl Proxies {
     pub(super) fn route(&mut self, routing: &Routing, context: &mut Context<'_, Leader>) {
         let lists = BTreeMap::from_iter(routing.lists.iter().map(|(port, it)| (port, &**it)));
         let lists = Arc::<str>::from(serde_json::json!(lists).to_string());
-        let is_new = self.latest.1 != lists || self.latest.0.kept != routing.kept;
-        self.latest = (routing.clone(), lists);
-        self.links.retain(|it, _| routing.proxies.contains_key(it));
-        for link in self.links.values().filter(|_| is_new) {
-            link.lists.send_replace(self.latest.clone());
+        let is_new = self.latest.lists != lists || self.latest.routing.kept != routing.kept;
+        self.latest = Version {
+            routing: routing.clone(),
+            lists,
+            audience: serde_json::json!(audience(routing)).to_string().into(),
+        };
+        self.links
+            .retain(|task, _| routing.proxies.contains_key(task));
+        for link in self.links.values() {
+            // A new audience alone waits for the next report, since each new proxy changes it for all others.
+            link.lists.send_if_modified(|version| {
+                version.clone_from(&self.latest);
+                is_new
+            });
         }
         let Some(key) = routing.key_bytes() else {
             return;
@@ -165,15 +184,22 @@ impl Link {
             timeout(ANSWER_TIMEOUT, self.connect()).await??;
         let mut inherited = introduction.lists;
         let (mut has_changed, mut sent) = (true, Routing::default());
+        let mut sent_audience = Arc::<str>::default();
         loop {
-            let line = match has_changed {
-                true => {
-                    let json;
-                    (sent, json) = self.next_lists(&mut inherited);
-                    signer.sign(&json)
-                }
-                false => signer.sign(""),
-            };
+            let mut body = String::new();
+            if has_changed {
+                let json;
+                (sent, json) = self.next_lists(&mut inherited);
+                body.push_str(&json);
+            }
+            let audience = Arc::clone(&self.lists.borrow().audience);
+            // New lists may open a port again that the proxy has forgotten.
+            if introduction.has_audience && (has_changed || audience != sent_audience) {
+                body.push(AUDIENCE_SEPARATOR);
+                body.push_str(&audience);
+                sent_audience = audience;
+            }
+            let line = signer.sign(&body);
             let answer = ask(&mut connection, &line, MAX_LINE_BYTES);
             let answer = timeout(ANSWER_TIMEOUT, answer).await??;
             let report = Report {
@@ -190,7 +216,8 @@ impl Link {
 
     /// Returns the latest lists, also as JSON with the `inherited` addresses that are still kept.
     fn next_lists(&mut self, inherited: &mut Lists) -> (Routing, Arc<str>) {
-        let (routing, mut json) = self.lists.borrow_and_update().clone();
+        let version = self.lists.borrow_and_update().clone();
+        let (routing, mut json) = (version.routing, version.lists);
         if !inherited.is_empty() && routing.kept.is_some() {
             let lists = routing.lists_with(inherited);
             json = serde_json::json!(lists).to_string().into();
@@ -198,14 +225,9 @@ impl Link {
         (routing, json)
     }
 
-    fn host_and_port(&self) -> (&str, &str) {
-        let (host, port) = self.address.rsplit_once(':').unwrap_or_default();
-        (host.trim_matches(['[', ']']), port)
-    }
-
     /// Connects to the proxy, and returns its first answer.
     async fn connect(&self) -> io::Result<(BufReader<Socket>, Signer, Introduction)> {
-        let (host, port) = self.host_and_port();
+        let (host, port) = host_and_port(&self.address);
         let (world, port) = (self.node.world(), port.parse().map_err(io::Error::other)?);
         let address = world.resolve(host, port).await?;
         let mut connection = BufReader::new(world.connect(address).await?);
@@ -233,6 +255,24 @@ impl Link {
             let message = Reported(self.task.clone(), report);
             self.node.send_local(&self.leader, &self.leader, message);
         }
+    }
+}
+
+fn host_and_port(address: &str) -> (&str, &str) {
+    let (host, port) = address.rsplit_once(':').unwrap_or_default();
+    (host.trim_matches(['[', ']']), port)
+}
+
+fn audience(routing: &Routing) -> Audience {
+    let ports = routing.lists.keys();
+    let proxies = (routing.proxies.values()).take_while(|_| !routing.internal.is_empty());
+    Audience {
+        is_internal: ports
+            .map(|port| (*port, routing.internal.contains(port)))
+            .collect(),
+        machines: proxies
+            .filter_map(|address| host_and_port(address).0.parse().ok())
+            .collect(),
     }
 }
 

@@ -11,6 +11,7 @@ mod config;
 mod default_bridge;
 mod files;
 mod firewall;
+mod forwarding;
 mod group;
 mod plugin;
 mod port_mapper;
@@ -195,6 +196,8 @@ impl Cni {
         let address = addresses.into_iter().min_by_key(IpAddr::is_ipv6);
         let dns = joined.iter().map(|(it, result)| self.0.dns(it, result));
         files::write(&folder, hostname, address, &dns.collect::<Vec<_>>())?;
+        let gateway = results.first().and_then(|result| result.gateway);
+        files::add_hosts(&folder, &new.config.docker_settings().extra_hosts, gateway)?;
         if let Some(joiner) = &joiner {
             groups.give_names(joiner).await?;
         }
@@ -235,6 +238,7 @@ impl Cni {
                 .iter()
                 .any(|it| shared.default_dir(&it.name).is_some())
             {
+                forwarding::restrict(&shared.plugins, &folder).await?;
                 default_bridge::admit_mapped_ports(&shared.plugins, &folder).await;
             }
             let mut attachments = Attachments::new(id, folder, &shared.options.plugin_dirs);

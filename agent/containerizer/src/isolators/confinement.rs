@@ -28,7 +28,7 @@ use crate::resources::ContainerResources;
 pub(crate) const NAME: &str = "docker/confinement";
 
 /// The capabilities that Docker gives a container by default.
-const DOCKER: CapabilitySet = CapabilitySet::AUDIT_WRITE
+pub(crate) const DOCKER_CAPABILITIES: CapabilitySet = CapabilitySet::AUDIT_WRITE
     .union(CapabilitySet::CHOWN)
     .union(CapabilitySet::DAC_OVERRIDE)
     .union(CapabilitySet::FOWNER)
@@ -144,7 +144,7 @@ fn capabilities_of(new: NewContainer<'_>) -> Capabilities {
         return granted;
     }
     let relies = relies_on_confinement(new);
-    let mut own = DOCKER;
+    let mut own = DOCKER_CAPABILITIES;
     own.set(ONLY_FOR_ROOT, !relies && new.container.kind == Kind::Plain);
     if may_only_ping(new) {
         own.insert(CapabilitySet::NET_RAW);

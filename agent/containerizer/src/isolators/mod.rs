@@ -46,6 +46,7 @@ use crate::isolator::{Isolator, IsolatorError};
 use known::{KNOWN, Known, Support};
 
 pub use cni::{NetworkDns, NetworkOptions};
+pub(crate) use confinement::DOCKER_CAPABILITIES;
 pub use docker_volume::DockerVolumeOptions;
 pub use gpu::Gpus;
 pub use isolation::{Isolation, IsolationError};

@@ -30,6 +30,7 @@ use crate::isolator::{Isolator, IsolatorError, IsolatorFuture};
 use crate::process_table::inner_process;
 use crate::resources::ContainerResources;
 use crate::sandbox::{allow_traversal, folder_path};
+use crate::user::NOBODY_UID;
 
 /// The isolator of Apache Mesos that links volumes. It is on in every agent.
 pub(super) const NAME: &str = "filesystem/posix";
@@ -213,10 +214,14 @@ impl PersistentVolumes {
             take_over_import(&sandbox, &volume.source)?;
         }
         let is_in_image = container.record.get().images.inside.is_some();
-        // The files of an image's users keep their numbers.
-        let with_content =
-            self.hands_over && !is_in_image && container.kind == Kind::Plain && !volume.is_shared;
         let rules = container.record.get().rules;
+        // The files of an image's users keep their numbers.
+        let has_user_of_image = (container.record.get().images.inside.as_ref())
+            .is_some_and(|inside| inside.user.is_some() || rules == ImageRules::Docker);
+        // Tasks of several users may share a volume. But `nobody` is what frameworks had before their own users.
+        let has_one_user = !volume.is_shared || volume.source.metadata()?.uid() == NOBODY_UID;
+        let with_content =
+            self.hands_over && !has_user_of_image && container.kind == Kind::Plain && has_one_user;
         if volume.is_shared && rules == ImageRules::Docker {
             self.sharers()
                 .insert((volume.source.clone(), container.id.clone()));

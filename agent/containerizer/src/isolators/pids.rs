@@ -6,8 +6,13 @@ use super::IsolatorOptions;
 use crate::cgroups::{Cgroups, Controller, number};
 use crate::container::Container;
 use crate::containerizer::{Limitation, LimitedResource};
-use crate::isolator::{Isolator, IsolatorError, IsolatorFuture, write};
+use crate::isolator::{Additions, Isolator, IsolatorError, IsolatorFuture, NewContainer, write};
 use crate::resources::ContainerResources;
+
+const NAME: &str = "cgroups/pids";
+
+/// The processes and threads of ours in a container, which its own limit doesn't count.
+const EXECUTOR_THREADS: u64 = 2;
 
 #[derive(Debug)]
 pub(super) struct Pids {
@@ -22,6 +27,13 @@ impl Pids {
             limit: options.cgroups_pids_limit,
         }
     }
+
+    /// Returns the lower of the agent's limit and the container's own.
+    fn limit_of(&self, container: &Container) -> Option<u64> {
+        let own: Option<u64> = container.state(NAME).unwrap_or_default();
+        let own = own.map(|own| own + EXECUTOR_THREADS);
+        own.into_iter().chain(self.limit).min()
+    }
 }
 
 impl Isolator for Pids {
@@ -32,13 +44,22 @@ impl Isolator for Pids {
         Ok(())
     }
 
+    fn prepare<'a>(&'a self, new: NewContainer<'a>) -> IsolatorFuture<'a, Additions> {
+        Box::pin(async move {
+            if let Some(own) = new.config.docker_settings().max_processes {
+                new.container.store_state(NAME, &own)?;
+            }
+            Ok(Additions::default())
+        })
+    }
+
     fn update<'a>(
         &'a self,
         container: &'a Container,
         _: &'a ContainerResources,
     ) -> IsolatorFuture<'a> {
         // An earlier agent may have set a limit.
-        let limit = self.limit.map_or("max".to_owned(), |it| it.to_string());
+        let limit = (self.limit_of(container)).map_or("max".to_owned(), |limit| limit.to_string());
         let file = self
             .cgroups
             .file(Controller::Pids, &container.id, "pids.max");
@@ -46,14 +67,14 @@ impl Isolator for Pids {
     }
 
     fn limitation(&self, container: &Container) -> Option<Limitation> {
-        let (id, limit) = (&container.id, self.limit?);
+        let (id, limit) = (&container.id, self.limit_of(container)?);
         let events = self.cgroups.read(Controller::Pids, id, "pids.events");
         (number(&events, "max")? > 0).then(|| Limitation {
             resource: LimitedResource::Processes,
             limit,
             message: format!(
                 "Process limit reached: the container needed more than {limit} processes and \
-                 threads, see --cgroups_pids_limit of the agent"
+                 threads, see its pids_limit, and --cgroups_pids_limit of the agent"
             ),
         })
     }

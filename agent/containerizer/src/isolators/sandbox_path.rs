@@ -6,6 +6,7 @@ use std::io;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::path::{Path, PathBuf};
 
+use extensions::image_settings::Tmpfs;
 use launch::{Credentials, Volume};
 use messages::v1::volume::Mode;
 use messages::v1::volume::source::sandbox_path::Type;
@@ -21,6 +22,9 @@ use crate::sandbox::folder_path;
 
 /// Mode of a folder that the users of several images share. The sandbox around it keeps the host's users out.
 const SHARED_MODE: u32 = 0o777;
+
+/// Mode of the empty folder that hides a volume.
+const COVER_MODE: u32 = 0o555;
 
 #[derive(Debug)]
 pub(super) struct SandboxPaths {
@@ -71,6 +75,31 @@ fn share(parent: &Container, path: &Path, user: &Credentials) -> io::Result<()> 
         Err(error) if error.kind() == io::ErrorKind::NotADirectory => Ok(()),
         folder => fs::set_permissions(folder_path(&folder?), Permissions::from_mode(SHARED_MODE)),
     }
+}
+
+/// Returns an empty folder for each shared volume of which an image mounts only parts. Its sandbox would show the whole.
+fn covers(new: NewContainer<'_>) -> Vec<Volume> {
+    if new.config.rules != ImageRules::Docker || new.launch.root.is_none() {
+        return Vec::new();
+    }
+    let mounted: Vec<&Path> = volumes::all(new.config)
+        .filter_map(|volume| match Origin::of(volume)? {
+            Origin::Sandbox(Type::Self_, path) => Some(path),
+            _ => None,
+        })
+        .collect();
+    let shared = (new.config.resources.volumes()).filter(|volume| volume.is_shared());
+    let folders = shared.filter_map(|volume| Some(&volume.disk()?.volume.as_ref()?.container_path));
+    let empty = Tmpfs {
+        mode: Some(COVER_MODE),
+        ..Tmpfs::default()
+    };
+    folders
+        .map(Path::new)
+        .filter(|folder| !mounted.contains(folder))
+        .filter(|folder| mounted.iter().any(|path| path.starts_with(folder)))
+        .map(|folder| Volume::of_tmpfs(empty, folder.to_owned()).read_only())
+        .collect()
 }
 
 impl Isolator for SandboxPaths {
@@ -132,6 +161,10 @@ impl Isolator for SandboxPaths {
                 like_target,
                 target,
             )))
+        });
+        let mounts = mounts.map(|mut additions| {
+            additions.volumes.extend(covers(new));
+            additions
         });
         Box::pin(async { mounts })
     }

@@ -57,7 +57,7 @@ pub(super) fn origins(info: &ContainerInfo) -> impl Iterator<Item = Origin<'_>> 
     info.volumes.iter().filter_map(Origin::of)
 }
 
-fn all(config: &ContainerConfig) -> impl Iterator<Item = &Volume> {
+pub(super) fn all(config: &ContainerConfig) -> impl Iterator<Item = &Volume> {
     config.container_info.iter().flat_map(|info| &info.volumes)
 }
 

@@ -169,6 +169,7 @@ impl Fixture {
             has_result: false,
             task_data: Vec::new(),
             needs_personal_user: false,
+            has_framework_user: false,
             latest_link: Some(self.path("runs/latest")),
             environment: Vec::new(),
             user: None,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use imbl::Vector;
-use messages::internal;
+use messages::{internal, v1};
 use model::ids::{ContainerId, ExecutorId, FrameworkId};
 use runtime_core::Pid;
 
@@ -112,6 +112,20 @@ impl Agent {
             .pending
             .iter()
             .any(|launch| launch.executor_info.executor_id.value == executor_id.as_str());
+        let ended = executor
+            .completed
+            .iter()
+            .chain(executor.terminated.values());
+        // Rules judge the readers of a task by its user, which may be that of its framework.
+        let with_user = |task: &Arc<v1::Task>| {
+            let mut task = v1::Task::clone(task);
+            task.user.get_or_insert_with(|| framework.info.user.clone());
+            task
+        };
+        turn.push(Effect::StoreEndedTasks {
+            sandbox: executor.directory.clone(),
+            tasks: ended.map(with_user).collect(),
+        });
         framework.completed_executors.push_back(executor);
         forget_oldest(&mut framework.completed_executors, limit);
         let delay = self.config.gc_delay;

@@ -11,6 +11,7 @@ use messages::{internal, v1};
 use model::executor_words::{EXECUTOR_TERMINATED, NO_EXECUTOR};
 use model::ids::{ContainerId, ExecutorId, FrameworkId, TaskId};
 use model::resources::Resources;
+use model::teams;
 
 use crate::agent::Agent;
 use crate::command_executor::{add_secrets, default_executor};
@@ -230,6 +231,12 @@ impl Agent {
         if let (Some(command), Some(task)) = (&mut own_command, only_task) {
             add_secrets(command, task);
         }
+        // Docker keeps its containers apart by itself.
+        let has_own_users = self.config.framework_users && in_docker.is_none();
+        let framework_user =
+            teams::framework_user(framework.info.principal()).filter(|_| has_own_users);
+        let own_user =
+            (framework_user.clone()).filter(|_| user.as_deref() == Some(teams::DEFAULT_USER));
         let container = ContainerLaunch {
             container_id: container_id.clone(),
             framework_id: framework_id.clone(),
@@ -242,7 +249,8 @@ impl Agent {
                 &launch.executor_info.resources,
                 launch.work.tasks().iter().map(Into::into),
             ),
-            user: user.clone(),
+            has_framework_user: own_user.is_some(),
+            user: own_user.or_else(|| user.clone()),
             needs_personal_user: needs_personal_user(
                 framework_id,
                 &framework.info.user,
@@ -260,6 +268,7 @@ impl Agent {
             container_id: container_id.clone(),
             directory: directory.clone(),
             user,
+            framework_user,
             generated: launch.generated,
             phase: ExecutorPhase::Registering,
             connection: ExecutorConnection::None,
@@ -503,5 +512,29 @@ mod tests {
             let needs = needs_personal_user(&FrameworkId::from(id), "team-shop", &[task]);
             assert_eq!(needs, expected, "{id} {user:?}");
         }
+    }
+
+    #[test]
+    fn a_frameworks_login_has_its_own_user_in_place_of_nobody() {
+        let launch = |principal: &str, user: Option<&str>| {
+            let mut world = crate::testing::World::registered();
+            let mut framework = crate::testing::framework_info();
+            framework.principal = Some(principal.to_owned());
+            let mut task = command_task("t", "true");
+            task.command.as_mut().unwrap().user = user.map(str::to_owned);
+            let message = messages::internal::RunTaskMessage {
+                framework,
+                task,
+                ..Default::default()
+            };
+            world.message(messages::protocol::MasterToAgent::RunTask(message));
+            let launch = world.launches()[0];
+            (launch.user.clone().unwrap(), launch.has_framework_user)
+        };
+        let own = ("framework-spark".to_owned(), true);
+        assert_eq!(launch("frameworks/spark", None), own);
+        assert_eq!(launch("frameworks/spark", Some("nobody")), own);
+        assert_eq!(launch("frameworks/spark", Some("db")), ("db".into(), false));
+        assert_eq!(launch("scheduler", None), ("nobody".into(), false));
     }
 }

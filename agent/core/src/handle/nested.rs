@@ -5,6 +5,7 @@
 //! containerizer tells which nested containers still run.
 
 use model::ids::ContainerId;
+use model::teams;
 
 use crate::agent::Agent;
 use crate::effect::{CallId, Effect};
@@ -41,6 +42,7 @@ impl Agent {
                     command,
                     container_info,
                     user: None,
+                    has_framework_user: false,
                 };
                 self.admit_nested(kind, launch)
             }
@@ -73,7 +75,10 @@ impl Agent {
         }
         let named = launch.command.user.as_deref();
         let user = named.unwrap_or_else(|| owner.user_of(&id));
-        launch.user = self.config.switch_user.then(|| user.to_owned());
+        let own_user = (owner.executor.framework_user.as_deref())
+            .filter(|_| self.config.switch_user && user == teams::DEFAULT_USER);
+        launch.has_framework_user = own_user.is_some();
+        launch.user = (self.config.switch_user).then(|| own_user.unwrap_or(user).to_owned());
         let framework_id = owner.executor.framework_id.clone();
         if self.is_at_limit(kind, &id.root()) {
             self.state.counters.nested_containers_refused += 1;

@@ -141,19 +141,23 @@ impl Agent {
         record: ExecutorRecord,
     ) {
         let agent_id = AgentId::from(&self.agent_id());
+        let work_dir = self.config.work_dir.clone();
         let Some(framework) = self.framework_mut(framework_id) else {
             return;
         };
         let driver = record.driver.and_then(|pid| pid.parse().ok());
         let container_id = record.container_id.clone();
+        // The work directory may have moved since the record was written.
+        let directory = paths::run(&work_dir, &agent_id, framework_id, &id, &container_id);
         let executor = Executor {
             id: id.clone(),
             framework_id: framework_id.clone(),
             allocated: Resources::from_proto_lossy(&record.info.resources),
             info: record.info,
             container_id: record.container_id,
-            directory: record.directory,
+            directory,
             user: record.user,
+            framework_user: record.framework_user,
             generated: record.generated,
             phase: match record.is_terminating {
                 true => ExecutorPhase::Terminating,
@@ -325,6 +329,28 @@ impl Agent {
         }
         if self.state.master.is_some() {
             self.schedule_registration(turn);
+        }
+    }
+
+    /// Lists the tasks of a sandbox that an earlier process of this agent has left.
+    pub(crate) fn recall_tasks(
+        &mut self,
+        framework_id: &FrameworkId,
+        container_id: &ContainerId,
+        tasks: Vec<v1::Task>,
+    ) {
+        let completed = self.state.completed_frameworks.iter();
+        let frameworks = self.state.frameworks.values().chain(completed);
+        let mut executors = frameworks
+            .filter(|framework| framework.id == *framework_id)
+            .flat_map(|framework| {
+                let current = framework.executors.values();
+                current.chain(&framework.completed_executors)
+            });
+        if !tasks.is_empty() && !executors.any(|known| known.container_id == *container_id) {
+            self.state
+                .earlier_tasks
+                .extend(tasks.into_iter().map(Arc::new));
         }
     }
 
@@ -614,5 +640,34 @@ mod tests {
         world.take();
         world.subscribe("t");
         assert_eq!(world.event_types(), [v1::executor::event::Type::Shutdown]);
+    }
+
+    #[test]
+    fn a_restarted_agent_lists_the_tasks_of_its_sandboxes_once() {
+        let mut world = World::registered();
+        let container = world.running_command_task("t");
+        world.update("t", "t", TaskState::TaskFinished, uuid(1));
+        let update = world.only_update();
+        world.acknowledge_sent(&update);
+        world.exited(container.clone(), Termination::default());
+        let stored = world.take().into_iter().find_map(|effect| match effect {
+            Effect::StoreEndedTasks { tasks, .. } => Some(tasks),
+            _ => None,
+        });
+        let stored = stored.unwrap();
+        assert_eq!(stored[0].state(), TaskState::TaskFinished);
+        let found = crate::input::FoundSandbox {
+            framework_id: framework_id(),
+            executor_id: "t".into(),
+            container_id: container,
+            age: std::time::Duration::ZERO,
+            ended_tasks: stored.clone(),
+        };
+        world.input(crate::Input::Sandboxes(vec![found.clone()]));
+        assert!(world.agent.state.earlier_tasks.is_empty());
+        world.restart(&all(&[]));
+        world.input(crate::Input::Sandboxes(vec![found]));
+        let listed = world.agent.state.earlier_tasks.iter();
+        assert!(listed.map(Arc::as_ref).eq(&stored));
     }
 }

@@ -91,6 +91,8 @@ pub struct Executor {
     pub directory: PathBuf,
     /// User who runs the executor. `None` for the agent's own user.
     pub user: Option<String>,
+    /// The Unix user that stands for `nobody` in its containers, if its framework has one.
+    pub framework_user: Option<String>,
     /// Whether the agent generated the executor for command tasks.
     pub generated: bool,
     /// The lifecycle phase.

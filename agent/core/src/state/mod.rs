@@ -78,6 +78,8 @@ pub struct State {
     pub nested: OrdMap<ContainerId, NestedContainer>,
     /// Completed frameworks, oldest first.
     pub completed_frameworks: Vector<Arc<Framework>>,
+    /// The latest tasks that have ended under earlier processes of this agent.
+    pub earlier_tasks: Vector<Arc<v1::Task>>,
     /// Maximum age of sandboxes. Older ones are removed.
     pub sandbox_max_age: Duration,
     /// Whether less disk space is free than the reserve, so that launches are refused.

@@ -184,6 +184,9 @@ fn for_each_task<E>(
             }
         }
     }
+    if stage == Stage::Completed {
+        (snapshot.state.earlier_tasks.iter()).try_for_each(|task| show(task))?;
+    }
     Ok(())
 }
 

@@ -30,6 +30,8 @@ pub(crate) struct OpenPorts {
     to_all: BTreeSet<Port>,
     /// Those that only its own machine can reach.
     pub(crate) to_machine: BTreeSet<Port>,
+    /// Whether the container only answers at these ports, and opens no connection to the outside.
+    pub(crate) is_internal: bool,
 }
 
 impl OpenPorts {
@@ -37,6 +39,7 @@ impl OpenPorts {
         Ok(Self {
             to_all: published_ports(requests)?,
             to_machine: machine_ports(requests)?,
+            is_internal: requests.iter().any(extensions::networks::is_internal),
         })
     }
 }
@@ -90,8 +93,22 @@ pub(crate) fn filter_rules(
         open.extend(ports.to_machine.iter().map(only_machine));
     }
     let subnets = joined(member.further.iter().map(|it| it.seen_as).chain([subnet]));
+    let staying = if ports.is_internal {
+        format!(
+            "chain staying {{
+                type filter hook output priority 0
+                oifname \"group*\" accept
+                oifname lo accept
+                ct state established,related accept
+                {REFUSE}
+            }}"
+        )
+    } else {
+        String::new()
+    };
     format!(
         "table inet mesos {{
+            {staying}
             chain arriving {{ type filter hook prerouting priority -300; iifname \"group*\" notrack; }}
             chain leaving {{ type filter hook output priority -300; oifname \"group*\" notrack; }}
             chain passing {{ type filter hook forward priority 0; policy drop; }}

@@ -116,12 +116,17 @@ impl Joiner {
             .map(drop)
     }
 
-    /// Points the container's `resolv.conf` to the group's resolver. Returns the lines of its former servers.
+    /// Points the container's `resolv.conf` to the group's resolver. Returns the lines of the servers for other names.
     pub(crate) fn use_resolver(&self) -> Result<String, Error> {
         let path = self.folder.join("resolv.conf");
         let (own, servers) = rules::with_resolver(&text_of(&path));
         fs::write(&path, own).map_err(failed("write", &path))?;
-        Ok(servers)
+        // The resolver would carry its queries to the outside.
+        Ok(if self.ports.is_internal {
+            String::new()
+        } else {
+            servers
+        })
     }
 }
 

@@ -57,6 +57,7 @@ pub(crate) fn router_commands(subnet: Subnet) -> String {
 /// - `passing` resets the connections to a container that has ended. Packets for a member that can't be reached
 ///   yet, as while the tunnel restarts, are only dropped. So is an invalid one, such as a late copy: it is not
 ///   translated, and would reset its connection.
+/// - `separating` refuses the packets between members that share no segment.
 pub(crate) fn router_rules(list: &List, local: &BTreeSet<Ipv4Addr>) -> String {
     let mut services = instances(list);
     services.retain(|_, instances| !instances.is_empty());
@@ -76,7 +77,7 @@ pub(crate) fn router_rules(list: &List, local: &BTreeSet<Ipv4Addr>) -> String {
     let pairs = served.iter().map(|it| format!("{it} . {it}"));
     let members: BTreeSet<_> = list.members().chain(local.iter().copied()).collect();
     let (jumps, pairs, members) = (elements(jumps), elements(pairs), elements(members));
-    let own = list.subnet.router();
+    let (own, separating) = (list.subnet.router(), separating_rules(list));
     format!(
         "flush ruleset
         table ip router {{
@@ -84,6 +85,7 @@ pub(crate) fn router_rules(list: &List, local: &BTreeSet<Ipv4Addr>) -> String {
             map jumps {{ type ipv4_addr : verdict; {jumps} }}
             set pairs {{ type ipv4_addr . ipv4_addr; {pairs} }}
             set members {{ type ipv4_addr; {members} }}
+            {separating}
             chain services {{ type nat hook prerouting priority -100; ip daddr vmap @jumps; }}
             chain own_service {{ type nat hook postrouting priority 100; ip saddr . ip daddr @pairs snat to {own}; }}
             chain passing {{
@@ -94,6 +96,33 @@ pub(crate) fn router_rules(list: &List, local: &BTreeSet<Ipv4Addr>) -> String {
                 {REFUSE}
             }}
         }}\n"
+    )
+}
+
+/// Returns the sets of a list's segments, and the chain that applies them. A container that the list lacks is not refused.
+fn separating_rules(list: &List) -> String {
+    if list.segments.is_empty() {
+        return String::new();
+    }
+    let (mut sets, mut shared) = (String::new(), String::new());
+    for (number, segment) in list.segments.iter().enumerate() {
+        sets += &format!(
+            "set segment{number} {{ type ipv4_addr; {} }}\n",
+            elements(segment)
+        );
+        shared += &format!("ip saddr @segment{number} ip daddr @segment{number} accept\n");
+    }
+    let listed = elements(list.members());
+    format!(
+        "{sets}set listed {{ type ipv4_addr; {listed} }}
+        chain separating {{
+            type filter hook forward priority -1
+            ct state invalid drop
+            ip saddr != @listed accept
+            ip daddr != @listed accept
+            {shared}
+            {REFUSE}
+        }}"
     )
 }
 

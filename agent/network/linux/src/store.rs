@@ -19,7 +19,8 @@ use crate::failed;
 const FOLDER: &str = "isolators/network/groups";
 
 /// Version of the files' format. Version 2 has added a member's own names, its further networks and its bridge.
-const VERSION: u32 = 2;
+/// Version 3 has added the segments of a list.
+const VERSION: u32 = 3;
 
 #[derive(Serialize, Deserialize)]
 struct Versioned<T> {
@@ -105,7 +106,7 @@ mod tests {
         assert_eq!(store.read_all().unwrap(), [(shop.clone(), list())]);
         fs::write(store.path(&shop), "").unwrap();
         assert_eq!(store.read_all().unwrap(), []);
-        fs::write(store.path(&shop), r#"{"version": 3, "content": 0}"#).unwrap();
+        fs::write(store.path(&shop), r#"{"version": 4, "content": 0}"#).unwrap();
         assert!(
             store
                 .read_all()

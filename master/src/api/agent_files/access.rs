@@ -113,7 +113,11 @@ fn owner<'a>(snapshot: &'a Snapshot, framework: &FrameworkId, executor: &str) ->
 }
 
 /// Returns the address of the agent with an ID's sandboxes. That agent may have got a new ID since.
-pub(super) fn locate(snapshot: &Snapshot, id: &AgentId) -> Result<SocketAddr, Box<Response>> {
+pub(super) fn locate(
+    snapshot: &Snapshot,
+    id: &AgentId,
+    path: &str,
+) -> Result<SocketAddr, Box<Response>> {
     let agents = &snapshot.agents;
     let last_address = agents.last_seen(id).and_then(|it| it.address);
     let successor = || {
@@ -121,7 +125,18 @@ pub(super) fn locate(snapshot: &Snapshot, id: &AgentId) -> Result<SocketAddr, Bo
         let mut all = agents.registered().values().map(|it| it.pid().address);
         all.find(|it| last_address.map_or(Some(it.ip()) == ip, |last| last == *it))
     };
-    let found = agents.get(id).map(|it| it.pid().address).or_else(successor);
+    // A sandbox's path is unique, so a cluster's only agent can be asked for one under an ID that nobody remembers.
+    let only_agent = || {
+        let is_forgotten = agents.last_seen(id).is_none()
+            && !agents.recovered().contains_key(id)
+            && !agents.unreachable().contains_key(id)
+            && !agents.gone().contains_key(id);
+        let is_only = agents.registered().len() == 1;
+        let agent = agents.registered().values().next()?;
+        (is_forgotten && is_only && path.starts_with("/frameworks/")).then(|| agent.pid().address)
+    };
+    let current = agents.get(id).map(|agent| agent.pid().address);
+    let found = current.or_else(successor).or_else(only_agent);
     found.ok_or_else(|| {
         Box::new(match agents.gone().get(id) {
             Some(since) => {

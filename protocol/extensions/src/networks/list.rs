@@ -30,6 +30,9 @@ pub struct List {
     /// has never had. Release 1.14 drops it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub serial: Option<u64>,
+    /// If there are any, two members reach each other only if one of these has both. Release 1.15 drops them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub segments: BTreeSet<BTreeSet<Ipv4Addr>>,
 }
 
 /// A service in its network.
@@ -144,6 +147,7 @@ mod tests {
                 services: [("db".parse().unwrap(), service)].into(),
                 machines: [(Ipv4Addr::LOCALHOST.into(), machine)].into(),
                 serial: None,
+                segments: BTreeSet::new(),
             };
             list.check()
         };

@@ -87,7 +87,10 @@ impl Acls {
         owner: Owner<'_>,
     ) -> Result<(), Unauthorized> {
         let as_user = |action| self.authorize(principal, action, Some(owner.user)).is_ok();
-        if !self.has_private_values || as_user(Action::RunTasks) {
+        // A framework's tasks only name the administrator's user, and run as their own.
+        let has_own_user = owner.user == crate::teams::DEFAULT_USER
+            && principal.is_some_and(|name| name.starts_with(crate::teams::FRAMEWORK_PREFIX));
+        if !self.has_private_values || (as_user(Action::RunTasks) && !has_own_user) {
             return Ok(());
         }
         match owner.role.and_then(crate::teams::of_role) {

@@ -4,11 +4,12 @@ use super::{Action, Entity};
 use crate::Role;
 
 /// The objects of `get_endpoints`.
-const ENDPOINTS: [&str; 6] = [
+const ENDPOINTS: [&str; 7] = [
     "/__actors__",
     "/containers",
     "/files/debug",
     "/logging/toggle",
+    "/metrics",
     "/metrics/snapshot",
     "/monitor/statistics",
 ];

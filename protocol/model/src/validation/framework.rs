@@ -15,6 +15,9 @@ use crate::{
     role::{self, RoleError},
 };
 
+/// The label by which a framework asks that a changed user apply to its next tasks. Apache Mesos keeps the first one.
+pub const CHANGES_USER_LABEL: &str = "mesos.changes_user";
+
 /// Range of the seconds that a `Duration` of Apache Mesos can represent: 64 bits of nanoseconds.
 const DURATION_SECONDS: std::ops::RangeInclusive<f64> =
     (i64::MIN as f64 / 1e9)..=(i64::MAX as f64 / 1e9);
@@ -192,7 +195,7 @@ pub fn validate_update(
     if old.principal != new.principal {
         return Err(FrameworkError::PrincipalChanged);
     }
-    if old.user != new.user {
+    if old.user != new.user && !changes_user(new) {
         return Err(FrameworkError::UserChanged {
             old: old.user.clone(),
             new: new.user.clone(),
@@ -214,7 +217,7 @@ pub fn preserve_immutable(
     new: &mut v1::FrameworkInfo,
 ) -> Vec<&'static str> {
     let mut kept = Vec::new();
-    if new.user != old.user {
+    if new.user != old.user && !changes_user(new) {
         new.user.clone_from(&old.user);
         kept.push("user");
     }
@@ -223,6 +226,11 @@ pub fn preserve_immutable(
         kept.push("checkpoint");
     }
     kept
+}
+
+fn changes_user(info: &v1::FrameworkInfo) -> bool {
+    let mut labels = info.labels.iter().flat_map(|labels| &labels.labels);
+    labels.any(|label| label.key == CHANGES_USER_LABEL)
 }
 
 /// Checks that all suppressed roles are roles of the framework.
@@ -484,5 +492,27 @@ mod tests {
                 .to_string(),
             "Suppressed role 'd' is not contained in the list of roles"
         );
+    }
+
+    #[test]
+    fn a_framework_with_the_label_changes_its_user() {
+        let old = v1::FrameworkInfo {
+            user: "root".into(),
+            ..Default::default()
+        };
+        let label = v1::Label {
+            key: CHANGES_USER_LABEL.into(),
+            value: None,
+        };
+        let mut new = v1::FrameworkInfo {
+            user: "nobody".into(),
+            labels: Some(v1::Labels {
+                labels: vec![label],
+            }),
+            ..Default::default()
+        };
+        assert!(preserve_immutable(&old, &mut new).is_empty());
+        assert_eq!(new.user, "nobody");
+        assert_eq!(validate_update(&old, &new), Ok(()));
     }
 }

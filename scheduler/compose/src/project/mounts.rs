@@ -25,6 +25,8 @@ pub(crate) enum Source {
     Named {
         name: String,
         subpath: Option<String>,
+        /// Whether the file says that it has data already.
+        is_external: bool,
     },
     /// With `must_exist`, the file says that the path is there already.
     Path {
@@ -104,6 +106,7 @@ fn short(field: Field<'_>, context: &Context<'_>) -> Option<Item> {
         match option {
             "ro" | "rw" => read_only = option == "ro",
             "" | "z" | "Z" | "cached" | "delegated" | "consistent" | "private" | "rprivate" => {}
+            "nocopy" => field.refuse("is not supported with `nocopy`: an empty volume first gets the image's files. Remove it"),
             _ => field.warn("has an option without effect: only `ro` and `rw` apply"),
         }
     }
@@ -223,6 +226,7 @@ fn named(
     Some(Source::Named {
         name: name.to_owned(),
         subpath: subpath.map(str::to_owned),
+        is_external: volume.get("external").is_map() || volume.get("external").is_on(),
     })
 }
 

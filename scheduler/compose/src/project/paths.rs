@@ -27,6 +27,11 @@ impl LocalPath {
     pub(crate) fn has_content(&self) -> bool {
         !self.name.is_absolute() && matches!(self.kind, Some(FileKind::File | FileKind::Folder))
     }
+
+    /// Returns whether it is a folder with files outside the project, which are not uploaded.
+    pub(crate) fn has_data_outside(&self) -> bool {
+        self.name.is_absolute() && self.kind == Some(FileKind::Folder)
+    }
 }
 
 impl Context<'_> {

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::files::{self, FileMount};
+use super::isolation::Isolation;
 use super::lifecycle::Lifecycle;
 use super::mounts::{self, Mount, Tmpfs};
 use super::ports::{self, Port};
-use super::{Context, environment, isolation};
+use super::{Context, environment};
 use crate::node::{At, Field, Place, Value};
 use crate::{scalars, words};
 
@@ -28,6 +29,10 @@ pub(crate) struct Service {
     /// The soft and the hard value of each limit. -1 stands for none.
     pub(crate) ulimits: At<BTreeMap<String, (i64, i64)>>,
     pub(crate) stop_grace: Option<At<Duration>>,
+    pub(crate) stop_signal: Option<At<String>>,
+    /// Lines such as `NAME:ADDRESS`.
+    pub(crate) extra_hosts: Vec<At<String>>,
+    pub(crate) isolation: Isolation,
     pub(crate) limits: Amounts,
     pub(crate) reservations: Amounts,
     pub(crate) lifecycle: Lifecycle,
@@ -36,7 +41,10 @@ pub(crate) struct Service {
     pub(crate) aliases: Vec<At<String>>,
     /// The services that it links to, each with the name that it has for that service.
     pub(crate) links: Vec<At<(String, String)>>,
+    /// Its networks. `network_mode` puts it into one whose name no declared network can have.
     pub(crate) networks: At<BTreeSet<String>>,
+    /// Whether none of them leads to the outside.
+    pub(crate) is_internal: bool,
     /// The projects whose networks it joins, by `external`.
     pub(crate) external_networks: Vec<At<String>>,
     pub(crate) ports: Vec<At<Port>>,
@@ -54,8 +62,8 @@ pub(crate) struct Amounts {
 }
 
 impl Service {
-    pub(super) fn read(field: Field<'_>, context: &Context<'_>) -> Self {
-        isolation::check(field);
+    pub(super) fn read(name: &str, field: Field<'_>, context: &Context<'_>) -> Self {
+        let isolation = Isolation::read(field);
         let flag = |key| field.get(key).flag().map(|it| field.get(key).at(it));
         let resources = field.get("deploy").get("resources");
         let (limits, reservations) = (resources.get("limits"), resources.get("reservations"));
@@ -63,7 +71,22 @@ impl Service {
         let labels =
             labels.map(|(key, it)| (key.to_owned(), it.text().unwrap_or_default().to_owned()));
         let links: Vec<_> = field.get("links").items().filter_map(link).collect();
-        let (networks, mut aliases) = networks(field.get("networks"), context);
+        let (mut networks, mut aliases) = networks(field.get("networks"), context);
+        let is_closed = |name: &String| {
+            let declared = context.declaration("networks", name);
+            declared.is_some_and(|node| Field::new(node, field.report).get("internal").is_on())
+        };
+        let mut is_internal = networks.value.iter().all(is_closed);
+        let mode = field.get("network_mode");
+        if let Some(kind) = mode.filled() {
+            is_internal = kind == "none";
+            let own = if is_internal {
+                format!("none:{name}")
+            } else {
+                "docker:bridge".to_owned()
+            };
+            networks = mode.at([own].into());
+        }
         aliases.extend(field.get("container_name").placed());
         let (mounts, tmpfs) = mounts::read(field, context);
         Self {
@@ -87,6 +110,9 @@ impl Service {
                 .filter_map(ulimit)
                 .collect()),
             stop_grace: duration(field.get("stop_grace_period")),
+            stop_signal: field.get("stop_signal").placed(),
+            extra_hosts: extra_hosts(field.get("extra_hosts")),
+            isolation,
             limits: Amounts {
                 cpus: either(field.get("cpus"), limits.get("cpus"), cpus),
                 megabytes: either(field.get("mem_limit"), limits.get("memory"), size),
@@ -104,7 +130,12 @@ impl Service {
             aliases,
             links,
             networks,
-            external_networks: external_networks(field.get("networks"), context),
+            is_internal,
+            external_networks: if mode.filled().is_some() {
+                Vec::new()
+            } else {
+                external_networks(field.get("networks"), context)
+            },
             ports: ports::read(field.get("ports")),
             mounts,
             tmpfs,
@@ -156,6 +187,17 @@ fn command(field: Field<'_>) -> Option<At<Vec<String>>> {
     Some(field.at(split.words))
 }
 
+fn extra_hosts(field: Field<'_>) -> Vec<At<String>> {
+    if !field.is_map() {
+        return field.items().filter_map(Field::placed).collect();
+    }
+    let lines = field.entries().flat_map(|(name, addresses)| {
+        let addresses = addresses.one_or_more().into_iter();
+        addresses.filter_map(move |address| Some(address.at(format!("{name}:{}", address.text()?))))
+    });
+    lines.collect()
+}
+
 fn link(field: Field<'_>) -> Option<At<(String, String)>> {
     let text = field.text()?;
     let (service, alias) = text.split_once(':').unwrap_or((text, text));
@@ -176,8 +218,8 @@ fn networks(field: Field<'_>, context: &Context<'_>) -> (At<BTreeSet<String>>, V
             .map(|it| it.get("driver"))
             && !matches!(driver.filled(), None | Some("bridge" | "overlay"))
         {
-            driver.warn(
-                "has no effect: the network is private, and others reach only its published ports",
+            driver.refuse(
+                "is not supported: the network is private, and others reach only its published ports. Remove it",
             );
         }
     }

@@ -140,7 +140,6 @@ services:
         &case.warnings(),
         "aliases[1] has no effect: another service has this name. Likewise web.hostname",
     );
-    assert_has(&case.warnings(), "lets DB reach web");
 }
 
 #[test]

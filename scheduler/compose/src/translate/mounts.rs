@@ -31,6 +31,8 @@ pub(super) struct Mounts<'a> {
     summary: BTreeMap<(String, String), BTreeSet<&'a str>>,
     /// The volumes that are mounted.
     used: BTreeSet<String>,
+    /// The volumes whose data is elsewhere, and must be imported.
+    external: BTreeSet<String>,
     has_new_written_upload: bool,
 }
 
@@ -47,10 +49,27 @@ impl<'a> Mounts<'a> {
             }
             _ => None,
         });
+        let volumes = PathVolumes::new(&paths.collect::<Vec<_>>(), destination.volumes.as_ref());
+        let mounts = project
+            .services
+            .values()
+            .flat_map(|service| &service.mounts);
+        let external = mounts.filter_map(|mount| match &mount.value.source {
+            Source::Named {
+                name, is_external, ..
+            } => is_external.then(|| name.clone()),
+            Source::Path { path, must_exist }
+                if !is_on_agent(path, *must_exist) && path.has_data_outside() =>
+            {
+                Some(volumes.find(path)?.name)
+            }
+            Source::Path { .. } | Source::Anonymous => None,
+        });
         Self {
             destination,
             report,
-            volumes: PathVolumes::new(&paths.collect::<Vec<_>>(), destination.volumes.as_ref()),
+            external: external.collect(),
+            volumes,
             summary: BTreeMap::new(),
             used: BTreeSet::new(),
             has_new_written_upload: false,
@@ -75,9 +94,14 @@ impl<'a> Mounts<'a> {
                     definition.push("volumes", &mount.place, volume);
                     (target.clone(), "a volume of each instance".to_owned())
                 }
-                Source::Named { name, subpath } => {
+                Source::Named { name, subpath, .. } => {
                     self.add_volume(name, subpath.as_deref(), mount, definition);
-                    (name.clone(), "a volume".to_owned())
+                    let words = if self.external.contains(name) {
+                        "a volume that must be imported"
+                    } else {
+                        "a volume"
+                    };
+                    (name.clone(), words.to_owned())
                 }
                 Source::Path { path, must_exist } => {
                     let words = self.add_path(path, *must_exist, mount, definition);
@@ -110,7 +134,13 @@ impl<'a> Mounts<'a> {
             );
             self.report.refuse(&mount.place, &message);
         }
-        let volume = json!({"path": target, "name": name, "subpath": subpath, "read_only": read_only.then_some(true)});
+        let volume = json!({
+            "path": target,
+            "name": name,
+            "subpath": subpath,
+            "read_only": read_only.then_some(true),
+            "external": self.external.contains(name).then_some(true),
+        });
         definition.push("volumes", &mount.place, volume);
         self.used.insert(name.to_owned());
     }
@@ -221,6 +251,15 @@ impl<'a> Mounts<'a> {
                 place,
                 "names a file outside the project, which can't become a volume. Add `:ro` for the agent's file, or move \
                  it beside the Compose file",
+            ),
+            (true, false) if self.external.contains(&volume.name) => self.report.warn(
+                place,
+                &format!(
+                    "has files, so its services wait for `mesos volumes import {}/{} {}`",
+                    self.destination.group,
+                    volume.name,
+                    volume.root.display()
+                ),
             ),
             (true, false) => self.report.warn(
                 place,

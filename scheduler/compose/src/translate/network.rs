@@ -16,11 +16,12 @@ pub(super) struct Names<'a> {
     aliases: BTreeMap<&'a str, BTreeMap<String, &'a Place>>,
     /// The services whose `hostname` is the name of another one.
     without_hostname: BTreeSet<&'a str>,
+    /// Whether the file keeps any service from another one, or from the outside.
+    has_segments: bool,
 }
 
 impl<'a> Names<'a> {
     pub(super) fn new(project: &'a Project, report: &Report) -> Self {
-        check_separation(project, report);
         let services = || {
             project
                 .services
@@ -42,6 +43,7 @@ impl<'a> Names<'a> {
         let mut names = Self {
             aliases: BTreeMap::new(),
             without_hostname: BTreeSet::new(),
+            has_segments: has_segments(project),
         };
         for (owner, service) in services() {
             if let Some(At { place, value }) = &service.hostname
@@ -80,6 +82,13 @@ impl<'a> Names<'a> {
                 .as_ref()
                 .filter(|_| !self.without_hostname.contains(name)),
         );
+        let networks = &service.networks;
+        if self.has_segments {
+            definition.set("segments", &networks.place, json!(networks.value));
+        }
+        if service.is_internal {
+            definition.set("internal", &networks.place, true);
+        }
         for At { place, value } in &service.external_networks {
             definition.push("networks", place, value.as_str());
         }
@@ -89,23 +98,12 @@ impl<'a> Names<'a> {
     }
 }
 
-/// Warns if the file keeps two services apart.
-fn check_separation(project: &Project, report: &Report) {
+fn has_segments(project: &Project) -> bool {
+    let services = || project.services.values();
     // Services with the same networks count once, so there are few pairs.
-    let distinct: BTreeMap<_, _> = project
-        .services
-        .iter()
-        .rev()
-        .map(|it| (&it.1.networks.value, it))
-        .collect();
-    for (networks, (name, service)) in &distinct {
-        if let Some((_, (other, _))) = distinct.iter().find(|it| it.0.is_disjoint(networks)) {
-            let message = format!(
-                "lets {name} reach {other}, although they share no network: here a project has only one"
-            );
-            return report.warn(&service.networks.place, &message);
-        }
-    }
+    let distinct: BTreeSet<_> = services().map(|service| &service.networks.value).collect();
+    let is_apart = |one: &&BTreeSet<String>| distinct.iter().any(|other| other.is_disjoint(one));
+    services().any(|service| service.is_internal) || distinct.iter().any(is_apart)
 }
 
 pub(super) fn add_ports(
@@ -122,6 +120,7 @@ pub(super) fn add_ports(
             .is_some_and(|it| it.to_canonical().is_loopback());
         match port.published {
             _ if is_job => report.warn(place, "has no effect: the service runs to its end, as a job"),
+            _ if service.is_internal => report.warn(place, "is not published, as in Compose: no network of the service leads outside"),
             None => report.warn(place, "is not published, so only the project's services reach it. To publish it, write PUBLISHED:TARGET"),
             Some(_) if !is_loopback && port.address.is_some_and(|it| !it.is_unspecified()) => report.refuse(
                 place,

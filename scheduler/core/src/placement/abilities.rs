@@ -2,8 +2,9 @@
 
 use extensions::task::EXECUTOR_IN_IMAGE;
 use model::abilities::{ATTRIBUTE, Ability};
+use model::release::sort_key;
 
-use crate::spec::{Command, Engine, Network, ResolvedImage, Task, VolumeSource};
+use crate::spec::{Command, Engine, Network, PrivateNetwork, ResolvedImage, Task, VolumeSource};
 use crate::state::{Agent, NetworkSupport, Shortage};
 
 impl Agent {
@@ -27,15 +28,15 @@ impl Agent {
         self.release.as_deref().map(extensions::is_supported_by)
     }
 
-    /// Returns whether a task needs our extensions, and this agent is known to lack them.
+    /// Returns whether a task needs extensions that this agent is known to lack.
     pub(crate) fn lacks_extensions_for(&self, task: &Task) -> bool {
-        task.needs_extensions() && self.has_extensions() == Some(false)
+        let is_older = |release: &str| sort_key(release) < sort_key(task.first_release());
+        task.needs_extensions() && self.release.as_deref().is_some_and(is_older)
     }
 
-    /// Returns the words for its lack of the extensions, with the remedy.
-    pub(crate) fn too_old(&self) -> String {
+    /// Returns the words for its lack of the extensions of a release, with the remedy.
+    pub(crate) fn too_old(&self, since: &str) -> String {
         let host = &self.host;
-        let since = extensions::FIRST_RELEASE;
         let release = self.release.as_deref().unwrap_or("an unknown release");
         format!("the agent on {host} has {release}: upgrade it to Mesos {since} or later")
     }
@@ -70,12 +71,28 @@ impl Agent {
 }
 
 impl Task {
+    /// Returns the first release whose agents can run it, if it needs extensions.
+    pub(crate) fn first_release(&self) -> &'static str {
+        let settings = &self.image_settings;
+        let is_recent = self.private_network.iter().any(PrivateNetwork::separates)
+            || !settings.cap_drop.is_empty()
+            || settings.pids_limit.is_some()
+            || settings.stop_signal.is_some()
+            || !settings.extra_hosts.is_empty();
+        if is_recent {
+            extensions::FIRST_RELEASE_WITH_SEPARATION
+        } else {
+            extensions::FIRST_RELEASE
+        }
+    }
+
     /// Returns whether it can't run on an agent of Apache Mesos.
     pub(crate) fn needs_extensions(&self) -> bool {
         let is_pinned = |resolved: &ResolvedImage| {
             resolved.keeps_files || !resolved.image.has_manifest_digest()
         };
-        (self.private_network.as_ref()).is_some_and(|network| !network.further.is_empty())
+        (self.private_network.iter())
+            .any(|network| !network.further.is_empty() || network.separates())
             || self.resolved_image().is_some_and(is_pinned)
             || matches!(&self.command, Command::Program { program, .. } if program == EXECUTOR_IN_IMAGE)
             || self.files.iter().any(|file| file.replaces)

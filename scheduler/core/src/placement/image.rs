@@ -13,7 +13,8 @@ use messages::v1::{self, ContainerInfo, TaskInfo, command_info};
 use super::files;
 use super::task_info::TaskParts;
 use crate::spec::{
-    Command, ImageSettings, Network, Probe, Tmpfs, Ulimit, Volume, VolumeSource, stable_hash,
+    Command, ImageSettings, Network, PrivateNetwork, Probe, Tmpfs, Ulimit, Volume, VolumeSource,
+    stable_hash,
 };
 
 /// Maximum length of the part of a host name that comes from the workload's name.
@@ -46,7 +47,8 @@ pub(super) fn apply(parts: &TaskParts<'_>, info: &mut TaskInfo) {
     }
     let mut checks = parts.revision.spec.health_checks().iter();
     let kept = files::kept(&task.files);
-    let has_settings = !settings.is_empty() || !kept.is_empty();
+    let is_separated = task.private_network.iter().any(PrivateNetwork::separates);
+    let has_settings = !settings.is_empty() || !kept.is_empty() || is_separated;
     if has_settings || checks.any(|it| matches!(it.probe, Probe::Program(_))) {
         require_recent_agent(command);
     }
@@ -64,6 +66,11 @@ pub(super) fn apply(parts: &TaskParts<'_>, info: &mut TaskInfo) {
         kept,
         working_dir: settings.working_dir.clone(),
         lasting: parts.files.clone(),
+        dropped_capabilities: settings.cap_drop.clone(),
+        max_processes: settings.pids_limit,
+        stop_signal: settings.stop_signal.clone(),
+        extra_hosts: settings.extra_hosts.clone(),
+        is_separated,
     };
     if image.docker_defaults || has_settings || parts.files.is_some() {
         for_agent.mark(&mut info.labels);
@@ -157,7 +164,12 @@ fn parameters(settings: &ImageSettings) -> impl Iterator<Item = v1::Parameter> {
     let tmpfs = settings.tmpfs.iter();
     let tmpfs = tmpfs.map(|(path, options)| ("tmpfs", tmpfs_option(path, options)));
     let folder = settings.working_dir.clone().map(|it| ("workdir", it));
+    let dropped = (settings.cap_drop.iter()).map(|name| ("cap-drop", name.clone()));
+    let pids = (settings.pids_limit).map(|limit| ("pids-limit", limit.to_string()));
+    let signal = (settings.stop_signal.clone()).map(|signal| ("stop-signal", signal));
+    let hosts = (settings.extra_hosts.iter()).map(|host| ("add-host", host.clone().into()));
     let all = init.into_iter().chain(read_only).chain(tmpfs).chain(folder);
+    let all = all.chain(dropped).chain(pids).chain(signal).chain(hosts);
     all.map(|(key, value)| v1::Parameter {
         key: key.to_owned(),
         value,

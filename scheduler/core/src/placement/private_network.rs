@@ -20,6 +20,9 @@ pub(super) fn requests(parts: &TaskParts<'_>) -> Vec<NetworkInfo> {
                 extensions::networks::open_to_machine(own, protocol, port.container);
             }
         }
+        if (spec.task.private_network.iter()).any(|network| network.is_internal) {
+            extensions::networks::mark_internal(own);
+        }
         for host in spec.host_names(name) {
             extensions::networks::add_own_name(own, &host);
         }

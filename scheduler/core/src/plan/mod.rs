@@ -128,6 +128,8 @@ pub(crate) struct Plan {
     pub(crate) has_started: bool,
     /// The addresses behind each of its published ports.
     pub(crate) routes: BTreeMap<PublishedPort, Arc<[String]>>,
+    /// Those of these ports that no definition publishes.
+    pub(crate) internal_ports: BTreeSet<PublishedPort>,
     /// The tasks that get the new connections to its names, in each of its private networks.
     pub(crate) backends: BTreeMap<Name, BTreeSet<TaskId>>,
     /// The reason why something that is needed can't be done yet.
@@ -226,6 +228,7 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
         obstacle: dependency.or(in_cluster),
         port_fault: routes.fault(&situation.ports.used),
         backends: routes.take_backends(),
+        internal_ports: std::mem::take(&mut routes.internal),
         routes: routes.into_lists(),
         progress,
         wake: own.wake.into_iter().chain(reports_due).min(),

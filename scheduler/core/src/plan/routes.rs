@@ -31,6 +31,8 @@ pub(super) struct Routes<'a> {
     proxies: &'a Reports,
     /// For each of its private networks.
     backends: BTreeMap<Name, Backends<'a>>,
+    /// Those of `all` that are open only because other workloads use the service.
+    pub(super) internal: BTreeSet<PublishedPort>,
     /// A number that it wants, and that another service has.
     pub(super) contested: Option<PortFault>,
     /// A port that leaves out an instance, because its datagrams could return to a proxy.
@@ -61,6 +63,7 @@ impl<'a> Routes<'a> {
             all: BTreeMap::new(),
             proxies: ports.proxies,
             backends,
+            internal: BTreeSet::new(),
             contested: None,
             circle: None,
         };
@@ -105,6 +108,13 @@ impl<'a> Routes<'a> {
                 known: OnceCell::new(),
             };
             routes.all.insert(port, route);
+        }
+        if !service.used_ports.is_empty() || !service.former_ports.is_empty() {
+            routes.internal = routes.all.keys().copied().collect();
+            let specs = service.publishing_specs();
+            for (port, _) in specs.flat_map(|spec| ports.config.numbers(spec)) {
+                routes.internal.remove(&port);
+            }
         }
         routes
     }

@@ -534,12 +534,12 @@ impl<'a> Planner<'a, '_> {
         }
         let good = self.members.iter().filter(|it| is_good(it));
         let proven = good.filter_map(|it| self.workload.proven_at(it.instance));
-        // A wait for a proxy, a router or a move is no failure of this version.
+        // A wait for a proxy, a router, a move or an import is no failure of this version.
         let is_held = self.held_by.is_some()
             || !self.situation.moving.is_empty()
             || matches!(
                 self.situation.pinning.hold,
-                Some(Obstacle::VolumesMoving(_))
+                Some(Obstacle::VolumesMoving(_) | Obstacle::AwaitingImport(_))
             );
         let advanced = (proven.chain(self.routes.recovered())).fold(started, Timestamp::max);
         match rollout.progress_timeout.filter(|_| !is_held) {

@@ -53,8 +53,9 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// Format 9 has added resolved images and their gate, the files of containers, stopped services, `restart: never`,
 /// and detached batches. Format 10 has added further private networks, and ports with `mode: host`.
 /// Format 11 has added the revision, the open takeover, the causes of runs, the doubt after a restore, the result `Unknown`, the details
-/// of failures, and checks at the proxy's address.
-const FORMAT: u32 = 11;
+/// of failures, and checks at the proxy's address. Format 12 has added the segments of networks, internal services,
+/// external volumes, dropped capabilities, limits on processes, stop signals and further hosts.
+const FORMAT: u32 = 12;
 
 /// Earlier formats had another layout in ZooKeeper, which a scheduler replaces before it can read their records.
 const FIRST_FORMAT_IN_LOG: u32 = 3;

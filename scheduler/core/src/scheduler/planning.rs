@@ -207,7 +207,8 @@ impl Scheduler {
         turn.timers.set(Timer::Plan(name.clone()), wake);
         self.launch_queue.set(name, &plan);
         self.routers.set_plan(name, &plan);
-        self.ports.set_routes(name, plan.routes);
+        self.ports
+            .set_routes(name, plan.routes, &plan.internal_ports);
         self.volumes.index(workload);
         if workload.is_proxy() {
             proxies::record_running(&self.store, &self.agents, &mut self.ports, turn.now);

@@ -1,7 +1,8 @@
 //! The options of `docker run` that the short form has, and that work in both containerizers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use extensions::image_settings::ExtraHost;
 use messages::v1::r_limit_info::r_limit::Type;
 use serde::{Deserialize, Serialize};
 
@@ -27,6 +28,18 @@ pub struct ImageSettings {
     /// The folder in which the command starts, in place of the image's `WORKDIR`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub working_dir: Option<String>,
+    /// The capabilities that its root loses, in upper case and without `CAP_`, or `ALL`.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub cap_drop: BTreeSet<String>,
+    /// Maximum number of its processes and threads.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pids_limit: Option<u32>,
+    /// The signal that asks it to end, in place of the image's `STOPSIGNAL`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stop_signal: Option<String>,
+    /// Further lines of its `/etc/hosts`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub extra_hosts: Vec<ExtraHost>,
 }
 
 impl ImageSettings {

@@ -31,7 +31,7 @@ use crate::Name;
 
 pub use checks::{Checker, HealthCheck, PortRef, Probe, ReadinessCheck};
 pub use disk::{DiskChoice, DiskKind};
-pub use extensions::image_settings::Tmpfs;
+pub use extensions::image_settings::{ExtraHost, Tmpfs};
 pub use file::{File, FileChanges, FileContent, MAX_FILES, MAX_FILES_BYTES};
 pub(crate) use fingerprint::{is_fingerprint, stable_hash};
 pub use image_settings::{ImageSettings, Ulimit};
@@ -130,6 +130,8 @@ impl Spec {
         }
         task.take_rules(&self.task);
         task.expands_addresses = self.task.expands_addresses;
+        task.external_volumes
+            .clone_from(&self.task.external_volumes);
         let (own, others) = (self.health_checks(), other.health_checks());
         self.task.can_keep(&task)
             && own.len() == others.len()

@@ -1,5 +1,7 @@
 //! The part of a definition that puts its tasks into the private network of their group.
 
+use std::collections::BTreeSet;
+
 use extensions::networks::{GroupName, HostName, MAX_FURTHER_NETWORKS, ValueError};
 use serde::{Deserialize, Serialize};
 
@@ -9,6 +11,9 @@ use crate::Name;
 /// The advice for a check that would have to reach a private port from outside.
 const OUT_OF_REACH: &str = "runs on the scheduler, which reaches only the published ports of a private network: \
                             publish the port without 'loopback', or use one `health` check, which runs inside";
+
+/// Maximum number of segments that one workload is in.
+const MAX_SEGMENTS: usize = 32;
 
 /// A workload's membership in the network of the group directly above it. Its last name is its host name there.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,6 +25,19 @@ pub struct PrivateNetwork {
     /// The other groups whose networks it joins as a guest.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub further: Vec<Name>,
+    /// The parts of the network that it is in. It reaches only the members that share one, or that name none.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub segments: BTreeSet<String>,
+    /// Whether it has no way out of its networks, and the guests of its own have no way to it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_internal: bool,
+}
+
+impl PrivateNetwork {
+    /// Returns whether it keeps the workload from anything.
+    pub(crate) fn separates(&self) -> bool {
+        self.is_internal || !self.segments.is_empty()
+    }
 }
 
 impl Name {
@@ -119,8 +137,16 @@ impl Spec {
 
     pub(super) fn private_network_problems(&self) -> Vec<Problem> {
         let (task, mut problems) = (&self.task, Vec::new());
-        if !self.is_member() {
+        let Some(network) = &task.private_network else {
             return problems;
+        };
+        if network.separates() && task.image_like_docker().is_none() {
+            let message = "needs an 'image' for 'segments' and 'internal'";
+            problems.push(Problem::new("private_network", message));
+        }
+        if network.segments.len() > MAX_SEGMENTS {
+            let message = format!("can name at most {MAX_SEGMENTS} segments");
+            problems.push(Problem::new("private_network", message));
         }
         if task.engine() != Engine::Mesos || task.pod.is_some() {
             let message = "needs the Mesos containerizer, and a service that is no pod";

@@ -1,6 +1,6 @@
 //! The task that a service or job launches.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use model::image_rules::ImageRules;
@@ -60,6 +60,9 @@ pub struct Task {
     /// The disks of the persistent volumes that are not on the root disk, by the volumes' paths.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub disks: BTreeMap<String, DiskChoice>,
+    /// The volumes of its group that must be imported. It never starts on an empty one in their place.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub external_volumes: BTreeSet<String>,
     /// Rules that an agent must satisfy.
     pub constraints: Vec<Constraint>,
     /// The roles whose resources may be used: `*` for unreserved ones, or the scheduler's role. Empty means both.

@@ -13,6 +13,7 @@ mod instance;
 mod network;
 mod restored;
 mod runs;
+mod segments;
 mod tags;
 mod uptime;
 mod versions;

@@ -10,6 +10,7 @@ use extensions::networks::{
 use model::{ExecutorId, TaskId};
 use serde::{Deserialize, Serialize};
 
+use super::segments::Segments;
 use super::{Agent, Instance, Workload};
 use crate::spec::{Spec, stable_hash};
 use crate::{Name, Timestamp};
@@ -36,6 +37,8 @@ pub(crate) struct Contents {
     pub(crate) tasks: BTreeSet<TaskId>,
     /// The host names, each with the tasks that get its new connections.
     pub(crate) names: BTreeMap<HostName, BTreeSet<TaskId>>,
+    /// The separation among the tasks.
+    pub(crate) segments: Segments,
     /// The latest keys of the machines that have answered. The others keep theirs.
     pub(crate) keys: BTreeMap<IpAddr, Option<PublicKey>>,
 }
@@ -127,6 +130,7 @@ impl GroupNetwork {
             services: BTreeMap::new(),
             machines: BTreeMap::new(),
             serial: None,
+            segments: BTreeSet::new(),
         };
         Self {
             list: Arc::new(list),
@@ -229,6 +233,12 @@ impl GroupNetwork {
         list.services
             .retain(|name, _| contents.names.contains_key(name));
         let addresses: BTreeMap<_, _> = members(&list).map(|it| (it.0, it.2)).collect();
+        let addresses_of = |tasks: &BTreeSet<TaskId>| -> BTreeSet<Ipv4Addr> {
+            let known = tasks.iter().filter_map(|task| addresses.get(task));
+            known.copied().collect()
+        };
+        let segments = contents.segments.sets(&contents.tasks);
+        list.segments = segments.iter().map(addresses_of).collect();
         for (name, tasks) in contents.names {
             // The address follows from the name, so a service that is removed and deployed again gets the one that its
             // running users still have.
@@ -239,8 +249,7 @@ impl GroupNetwork {
                 list.services.extend(service);
             }
             if let Some(service) = list.services.get_mut(&name) {
-                let instances = tasks.iter().filter_map(|it| addresses.get(it));
-                service.instances = instances.copied().collect();
+                service.instances = addresses_of(&tasks);
             }
         }
         // An unchanged list keeps its allocation, which makes later comparisons cheap.

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     ContainerFiles, DeploymentId, FinishedInstance, FormerPort, Gates, Instance, Outcome, Phase,
-    PortFault, Runs,
+    PortFault, Runs, VolumeName,
 };
 use crate::plan::STABLE_UPTIME;
 use crate::spec::{Count, Service, Spec, Task};
@@ -141,6 +141,8 @@ pub enum Obstacle {
     CopyUnchecked(String),
     /// An instance's volumes are being copied to this host.
     VolumesMoving(String),
+    /// This external volume has not been imported.
+    AwaitingImport(VolumeName),
     /// The volumes that a task needs together are on these two hosts.
     VolumesApart(String, String),
     /// A task of this service or job has to end before another one gets its group's volume.

@@ -51,8 +51,8 @@ fn the_first_format_opens_whole() {
 #[test]
 fn a_later_format_is_refused() {
     let mut stored = first_format();
-    stored.insert("scheduler".to_owned(), br#"{"format": 12}"#.to_vec());
-    let refusal = model::release::check_format(12, 11).unwrap_err();
+    stored.insert("scheduler".to_owned(), br#"{"format": 13}"#.to_vec());
+    let refusal = model::release::check_format(13, 12).unwrap_err();
     assert_eq!(records::load(&stored), Err(RecordError::Newer(refusal)));
 }
 

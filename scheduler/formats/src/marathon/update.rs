@@ -131,6 +131,7 @@ fn keep_short_form(spec: &mut Spec, old: &Spec, is_same: impl Fn(&str) -> bool) 
     keep_volumes(&mut spec.task, &old.task);
     spec.task.files.clone_from(&old.task.files);
     spec.task.image_settings = old.task.image_settings.clone();
+    (spec.task.external_volumes).clone_from(&old.task.external_volumes);
     if is_same("healthChecks") {
         new.health_checks.clone_from(&before.health_checks);
     }

@@ -3,16 +3,20 @@
 use std::collections::BTreeMap;
 
 use scheduler_core::spec::units::megabytes;
-use scheduler_core::spec::{ImageSettings, Tmpfs, Ulimit};
+use scheduler_core::spec::{ExtraHost, ImageSettings, Tmpfs, Ulimit};
 use serde_json::{Value, json};
 
 use crate::field::Field;
 
-const KEYS: [&str; 7] = [
+const KEYS: [&str; 11] = [
+    "cap_drop",
+    "extra_hosts",
     "hostname",
     "init",
+    "pids_limit",
     "read_only",
     "shm_size",
+    "stop_signal",
     "tmpfs",
     "ulimits",
     "working_dir",
@@ -45,7 +49,34 @@ pub(super) fn read(field: &Field<'_>) -> ImageSettings {
         working_dir: field.get("working_dir").parse("an absolute path", |it| {
             (it.starts_with('/') && !it.contains('\0')).then(|| it.to_owned())
         }),
+        cap_drop: (field
+            .get("cap_drop")
+            .gives("image_settings/cap_drop")
+            .one_or_more()
+            .iter())
+        .filter_map(Field::text)
+        .map(|name| name.to_uppercase().trim_start_matches("CAP_").to_owned())
+        .collect(),
+        pids_limit: (field.get("pids_limit").gives("image_settings/pids_limit")).whole(),
+        stop_signal: field
+            .get("stop_signal")
+            .parse("a signal such as SIGQUIT", |text| {
+                let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"+-".contains(&byte);
+                (!text.is_empty() && text.bytes().all(is_plain)).then(|| text.to_owned())
+            }),
+        extra_hosts: (field
+            .get("extra_hosts")
+            .gives("image_settings/extra_hosts")
+            .one_or_more()
+            .iter())
+        .filter_map(extra_host)
+        .collect(),
     }
+}
+
+fn extra_host(field: &Field<'_>) -> Option<ExtraHost> {
+    let parsed = ExtraHost::try_from(field.text()?);
+    parsed.map_err(|error| field.refuse(error.to_string())).ok()
 }
 
 fn size(field: &Field<'_>) -> Option<u32> {
@@ -131,6 +162,10 @@ pub(super) fn write(settings: &ImageSettings) -> Value {
         "tmpfs": settings.tmpfs.iter().map(|(path, it)| write_tmpfs(path, it)).collect::<Value>(),
         "ulimits": ulimits.collect::<Value>(),
         "working_dir": settings.working_dir,
+        "cap_drop": settings.cap_drop,
+        "pids_limit": settings.pids_limit,
+        "stop_signal": settings.stop_signal,
+        "extra_hosts": settings.extra_hosts,
     })
 }
 

@@ -1,4 +1,4 @@
-//! The keys `private_network`, `aliases` and `networks`, and the defaults that they change.
+//! The keys `private_network`, `aliases`, `networks`, `segments` and `internal`, and the defaults that they change.
 
 use std::collections::BTreeSet;
 
@@ -25,7 +25,10 @@ pub(super) fn read(field: &Field<'_>, name: Option<&Name>, scope: &Scope<'_>, ta
         field.get("aliases"),
         field.get("networks").gives("networks"),
     );
+    let (segments, internal) = (field.get("segments"), field.get("internal"));
     if !key.is_on() {
+        segments.forbid("needs `private_network: true`");
+        internal.forbid("needs `private_network: true`");
         networks.forbid(
             "needs `private_network: true`. For a network of Docker or CNI, write 'network'",
         );
@@ -43,7 +46,16 @@ pub(super) fn read(field: &Field<'_>, name: Option<&Name>, scope: &Scope<'_>, ta
             |it: &Name| !further.contains(it) && name.and_then(Name::group).as_ref() != Some(it);
         further.extend(group.filter(is_new));
     }
-    task.private_network = Some(PrivateNetwork { aliases, further });
+    task.private_network = Some(PrivateNetwork {
+        aliases,
+        further,
+        segments: segments
+            .one_or_more()
+            .iter()
+            .filter_map(Field::filled)
+            .collect(),
+        is_internal: internal.is_on(),
+    });
     if !field.has("network") {
         task.network = Network::Bridge;
     }

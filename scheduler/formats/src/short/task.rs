@@ -15,7 +15,7 @@ use crate::marathon::container::{ENGINES, download};
 
 pub(super) fn read(field: &Field<'_>, is_service: bool) -> Task {
     let ports = super::ports::read(&field.get("ports").gives("ports"), is_service);
-    let (volumes, disks) = volumes::read(&field.get("volumes").gives("volumes"));
+    let volumes = volumes::read(&field.get("volumes").gives("volumes"));
     let mut constraints = constraints::read(field);
     let spread = field.get("spread").one_or_more();
     constraints.extend(
@@ -37,7 +37,7 @@ pub(super) fn read(field: &Field<'_>, is_service: bool) -> Task {
     check_script(field, &command, &network, &ports);
     Task {
         command,
-        container: container(field, &volumes, &network),
+        container: container(field, &volumes.all, &network),
         resources: Resources {
             cpus: amount("cpus").number().unwrap_or(usual.cpus),
             mem: megabytes(&amount("mem")).unwrap_or(usual.mem),
@@ -58,8 +58,9 @@ pub(super) fn read(field: &Field<'_>, is_service: bool) -> Task {
         files: files::read(&field.get("files").gives("files")),
         network,
         ports,
-        volumes,
-        disks,
+        volumes: volumes.all,
+        disks: volumes.disks,
+        external_volumes: volumes.external,
         constraints,
         accepted_roles: Vec::new(),
         kill_grace: field.get("kill_grace").duration(),

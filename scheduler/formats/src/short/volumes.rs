@@ -39,15 +39,26 @@ struct Uses {
     count: usize,
     /// Whether any of them is writable. Otherwise the folder in the sandbox is read-only, too.
     is_written: bool,
+    is_external: bool,
     megabytes: Option<u64>,
 }
 
-/// Reads the volumes, and the disks of those without a size.
-pub(super) fn read(list: &Field<'_>) -> (Vec<Volume>, BTreeMap<String, DiskChoice>) {
-    let mut named = BTreeMap::new();
+/// The parts of a task that the list gives.
+pub(super) struct Volumes {
+    pub(super) all: Vec<Volume>,
+    /// The disks of those without a size.
+    pub(super) disks: BTreeMap<String, DiskChoice>,
+    /// The names of those that must be imported.
+    pub(super) external: BTreeSet<String>,
+}
+
+pub(super) fn read(list: &Field<'_>) -> Volumes {
+    let mut named = BTreeMap::<String, Uses>::new();
     let entries: Vec<_> = (list.items())
         .filter_map(|it| entry(&it, &mut named))
         .collect();
+    let external = named.iter().filter(|(_, uses)| uses.is_external);
+    let external = external.map(|(name, _)| name.clone()).collect();
     let (mut volumes, mut mounts, mut disks) = (Vec::new(), Vec::new(), BTreeMap::new());
     for entry in entries {
         let (mut path, read_only) = (entry.path, entry.read_only);
@@ -103,7 +114,11 @@ pub(super) fn read(list: &Field<'_>) -> (Vec<Volume>, BTreeMap<String, DiskChoic
             source: VolumeSource::Group { name, megabytes },
         },
     ));
-    (volumes, disks)
+    Volumes {
+        all: volumes,
+        disks,
+        external,
+    }
 }
 
 fn entry(field: &Field<'_>, named: &mut BTreeMap<String, Uses>) -> Option<Entry> {
@@ -117,9 +132,11 @@ fn entry(field: &Field<'_>, named: &mut BTreeMap<String, Uses>) -> Option<Entry>
     );
     let [size, name, subpath, host, secret] =
         ["size", "name", "subpath", "host", "secret"].map(|key| field.get(key));
+    let external = field.get("external");
     let megabytes = megabytes(&size).map(|it| it.ceil() as u64);
     if !name.is_set() {
         subpath.forbid("needs a 'name'");
+        external.forbid("needs a 'name'");
     }
     let content = match [&size, &name, &host, &secret].map(Field::is_set) {
         [_, false, false, false] => Content::Own(megabytes),
@@ -134,6 +151,7 @@ fn entry(field: &Field<'_>, named: &mut BTreeMap<String, Uses>) -> Option<Entry>
             }
             (uses.count, uses.megabytes) = (uses.count + 1, uses.megabytes.or(megabytes));
             uses.is_written |= !read_only;
+            uses.is_external |= external.is_on();
             let subpath = subpath.parse("a relative path without '..'", inner_path);
             Content::Named { name, subpath }
         }
@@ -169,6 +187,7 @@ pub(super) fn write(task: &Task) -> Value {
         .iter()
         .filter_map(|it| named_by(it, &by_folder));
     let mounted: BTreeSet<_> = mounts.map(|(it, _)| it.name).collect();
+    let external = |name: &str| task.external_volumes.contains(name).then_some(true);
     let write = |volume: &Volume| {
         let mut path = &volume.path;
         let source = match &volume.source {
@@ -181,12 +200,12 @@ pub(super) fn write(task: &Task) -> Value {
             // The entries of its mounts name it.
             VolumeSource::Group { name, .. } if mounted.contains(name.as_str()) => return None,
             VolumeSource::Group { name, megabytes } => {
-                json!({"name": name, "size": write_size(*megabytes)})
+                json!({"name": name, "size": write_size(*megabytes), "external": external(name)})
             }
             _ if task.own_volumes().any(|(it, _)| is_mount_of(volume, it)) => return None,
             VolumeSource::Host(host) => match named_by(volume, &by_folder) {
                 Some((it, subpath)) => {
-                    json!({"name": it.name, "subpath": subpath, "size": write_size(it.megabytes)})
+                    json!({"name": it.name, "subpath": subpath, "size": write_size(it.megabytes), "external": external(it.name)})
                 }
                 None => json!({"host": host}),
             },

@@ -43,6 +43,8 @@ pub(crate) fn write(name: &Name, spec: &Spec) -> Value {
         "description": spec.notes.get("description"),
         "private_network": spec.is_member().then_some(true),
         "aliases": spec.task.private_network.as_ref().map(|it| &it.aliases),
+        "segments": spec.task.private_network.as_ref().map(|network| &network.segments),
+        "internal": spec.task.private_network.iter().any(|network| network.is_internal).then_some(true),
         "networks": spec.further_networks().iter().map(|it| format!("/{it}")).collect::<Value>(),
         "expand": (!spec.task.expands_addresses && spec.task.refers_to_addresses()).then_some(false),
         "uses": references(name, spec.uses()),

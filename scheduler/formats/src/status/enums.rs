@@ -95,6 +95,8 @@ pub enum Remedy {
     Adopt,
     /// Move its volumes, or finish their move.
     MoveVolumes,
+    /// Import the data of an external volume.
+    Import,
     /// Free a port, or let it through a firewall.
     OpenPort,
     /// Put the agent with its volumes back into service.

@@ -237,6 +237,9 @@ pub(super) fn obstacle_summary(obstacle: &Obstacle) -> String {
             format!("waiting for the agent on {host} to vouch for its volume")
         }
         Obstacle::VolumesMoving(host) => format!("its volumes are moving to {host}"),
+        Obstacle::AwaitingImport(volume) => {
+            format!("waiting for the import of the volume {}", volume.name)
+        }
         Obstacle::VolumesApart(one, other) => format!("its volumes are on {one} and on {other}"),
         Obstacle::VolumeBusy(name) => format!("waiting for a task of {name} to leave its volume"),
         Obstacle::Ending(host) => format!("waiting for its task on {host} to end"),
@@ -289,6 +292,7 @@ pub(super) fn advice(
         Obstacle::RunInDoubt(..) => Remedy::DecideRun,
         Obstacle::NewerData(_) => Remedy::Deploy,
         Obstacle::VolumesApart(..) => Remedy::MoveVolumes,
+        Obstacle::AwaitingImport(_) => Remedy::Import,
         Obstacle::CopyUnchecked(_) => Remedy::OpenPort,
         Obstacle::AgentDeactivated(_) => Remedy::Reactivate,
         Obstacle::AgentAway(_) | Obstacle::VolumeMissing(_) | Obstacle::CopyReplaced(_) => {
@@ -364,6 +368,12 @@ fn word_advice(workload: &Workload, state: &State, obstacle: &Obstacle) -> Optio
         Obstacle::VolumesApart(one, other) => {
             return Some(format!(
                 "`mesos volumes` lists them, and `mesos volumes move VOLUME {one}` brings one from {other} to the others."
+            ));
+        }
+        Obstacle::AwaitingImport(volume) => {
+            return Some(format!(
+                "`mesos volumes import {} FOLDER` brings its data, and then it starts. To start without data, import an empty folder.",
+                shell_word(&volume.to_string())
             ));
         }
         Obstacle::CopyUnchecked(host) => {
@@ -472,9 +482,7 @@ pub(super) fn wanted(shortage: Shortage) -> String {
     let text = match shortage {
         Shortage::Constraint => "an agent that satisfies the constraints",
         Shortage::Ability(ability) => &format!("an agent with {}", ability.description()),
-        Shortage::Extensions => {
-            &format!("an agent with Mesos {} or later", extensions::FIRST_RELEASE)
-        }
+        Shortage::Extensions => "an agent with a later release of Mesos",
         Shortage::Network => "an agent that can have a private network",
         Shortage::Tunnel => {
             "room on its group's machine, or a tunnel to another (install wireguard-tools and wireguard-go on both)"

@@ -110,6 +110,14 @@ impl Settings {
         if pool.is_confined {
             info.user = team.map_or_else(|| teams::DEFAULT_USER.to_owned(), teams::user);
             hosted::ask_for_confinement(&mut info.labels);
+        } else {
+            info.labels
+                .get_or_insert_default()
+                .labels
+                .push(messages::v1::Label {
+                    key: model::validation::framework::CHANGES_USER_LABEL.to_owned(),
+                    value: Some("true".to_owned()),
+                });
         }
         info
     }

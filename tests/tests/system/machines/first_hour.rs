@@ -73,6 +73,11 @@ fn without_root(machine: &mut Machine) {
     anns.wait_for_line("Not available without root");
     run_as(machine, "ann", DEPLOY);
     run_as(machine, "ann", "mesos trigger shop/backup");
+    run_as(
+        machine,
+        "ann",
+        "mesos run --name=early 'echo kept' < /dev/null",
+    );
     run_as(machine, "ann", "mesos quota set shop --limit=cpus:1");
     assert_closed_to_bob(machine);
     let listing = machine.try_as("bob", "ls ~ann/.local/state/mesos/work");
@@ -94,6 +99,7 @@ fn without_root(machine: &mut Machine) {
     wait_as(machine, "ann", &format!("{READ_DATABASE} | wc -l | grep 2"));
     let output = wait_as(machine, "ann", "mesos logs shop/backup");
     assert_eq!(output, "backing up");
+    assert_eq!(wait_as(machine, "ann", "mesos logs early-1"), "kept");
     assert!(run_as(machine, "ann", "mesos quota").contains("shop"));
 
     stop(machine, "ann", anns);
@@ -122,6 +128,14 @@ fn with_sudo(machine: &Machine) {
     let confined = run("--user=root --image=tools:1 'cat /proc/self/status'").printed;
     assert!(confined.contains("Seccomp:\t2"), "{confined}");
     assert!(confined.contains("00000000a80425fb"), "{confined}");
+    for user in ["root", "ann"] {
+        let request = r"printf 'GET /version HTTP/1.0\r\n\r\n'; sleep 1";
+        let from_image = run(&format!(
+            "--user={user} --image=tools:1 \"({request}) | nc 127.0.0.1 5050\""
+        ));
+        let printed = from_image.printed;
+        assert!(printed.contains("closed to containers"), "{printed}");
+    }
     let greedy = run("--mem=32 'python3 -c \"b = bytearray(200 << 20)\"'");
     assert!(!greedy.status.success(), "{greedy:#?}");
     assert!(

@@ -22,7 +22,7 @@ fn its_commands_still_print_the_same() {
     );
     // It also has the step for the report of a single command, which now follows the output.
     run(
-        r#"sed -i -e "/^\$ .*mesos run 'echo \(hello\|after\)'$/{n;s/.*/…finished…/}" -e '/^…$/{N;s/\nhello$//}' \
+        r#"sed -i -e "/^\$ .*mesos run 'echo \(hello\|after\)'$/{h;n;g;s/.*echo \(.*\)'$/\1\n…finished…/}" -e '/^…$/{N;s/\nhello$//}' \
             $folder/docs/start/tutorial.md $folder/docs/apache/{encryption,getting-started,high-availability}.md"#,
         copy.path(),
     );

@@ -18,7 +18,7 @@ pub(super) const NAME: &str = "mesos-bridge";
 /// Folder in `--work_dir` with the configuration.
 pub(super) const FOLDER: &str = "isolators/network/default";
 
-const INTERFACE: &str = "mesosbr0";
+pub(super) const INTERFACE: &str = "mesosbr0";
 /// Folder with the assigned addresses. All agents of a machine share it, as they share the interface.
 const ADDRESSES: &str = "/run/mesos-bridge";
 

@@ -1,10 +1,12 @@
 //! The files `/etc/hosts`, `/etc/hostname` and `/etc/resolv.conf` of a container with its own network.
 
 use std::fs::{self, Permissions};
+use std::io::Write as _;
 use std::net::IpAddr;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
+use extensions::image_settings::ExtraHost;
 use launch::Volume;
 use serde::Deserialize;
 
@@ -84,6 +86,22 @@ pub(super) fn write(
             .map_err(failed("write", &path))?;
     }
     Ok(())
+}
+
+/// Adds lines to the file `hosts` in a container's folder. `gateway` is the machine's address in its first network.
+pub(super) fn add_hosts(
+    folder: &Path,
+    hosts: &[ExtraHost],
+    gateway: Option<IpAddr>,
+) -> Result<(), IsolatorError> {
+    if hosts.is_empty() {
+        return Ok(());
+    }
+    let gateway = gateway.ok_or_else(|| invalid("extra_hosts needs a network with a gateway"))?;
+    let lines: String = hosts.iter().map(|host| host.line(gateway)).collect();
+    let path = folder.join("hosts");
+    let opened = fs::File::options().append(true).open(&path);
+    (opened.and_then(|mut file| file.write_all(lines.as_bytes()))).map_err(failed("write", &path))
 }
 
 /// Returns the mounts of the files. Without an image, they can only hide files that the machine has.

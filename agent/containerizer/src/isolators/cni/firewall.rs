@@ -16,7 +16,7 @@ use tokio::time::sleep;
 
 use super::attachments::Attachments;
 use super::port_mapper::Iptables;
-use super::{Phase, Shared, default_bridge, namespace};
+use super::{Phase, Shared, default_bridge, forwarding, namespace};
 use crate::blocking;
 
 /// Delay between two checks. It doubles after each check that fails.
@@ -153,6 +153,14 @@ async fn check(
         .all(|it| it.expected == Mentions::default())
     {
         return Ok(());
+    }
+    // These rules name no container, and those of an earlier release have never had them.
+    if shared.default_dir(default_bridge::NAME).is_some()
+        && (watched.values()).any(|container| container.attachments.is_in(default_bridge::NAME))
+    {
+        let folder = shared.root.with_file_name(FOLDER);
+        fs::create_dir_all(&folder)?;
+        forwarding::restrict(&shared.plugins, &folder).await?;
     }
     let before = Listing::read(shared).await?;
     let (mut repeated, mut result) = (Vec::new(), Ok(()));

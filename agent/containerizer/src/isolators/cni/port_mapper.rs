@@ -248,7 +248,11 @@ impl Iptables<'_> {
     }
 
     /// Runs a query, and returns whether the rule or chain exists.
-    async fn finds(&self, operation: &str, arguments: &[&str]) -> Result<bool, PluginError> {
+    pub(super) async fn finds(
+        &self,
+        operation: &str,
+        arguments: &[&str],
+    ) -> Result<bool, PluginError> {
         match self.run(operation, arguments).await {
             Ok(()) => Ok(true),
             // Some versions take a missing chain for a wrong argument, which is 2.

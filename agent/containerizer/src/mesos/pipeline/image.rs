@@ -314,7 +314,12 @@ impl Pipeline {
             .into_iter()
             .filter(|it| Path::new(it).exists());
         let files = files.map(|it| match self.follows_docker() {
-            true => docker_rules::own_copy(it, folder, self.own_hostname()),
+            true => docker_rules::own_copy(
+                it,
+                folder,
+                self.own_hostname(),
+                &self.image_settings.extra_hosts,
+            ),
             false => Ok(same_path(it).read_only()),
         });
         let mut mounts = files.collect::<Result<Vec<_>, _>>()?;

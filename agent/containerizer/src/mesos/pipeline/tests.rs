@@ -127,6 +127,7 @@ fn config(work: &Path) -> ContainerConfig {
         has_result: false,
         task_data: Vec::new(),
         needs_personal_user: false,
+        has_framework_user: false,
         latest_link: None,
         environment: Vec::new(),
         user: None,

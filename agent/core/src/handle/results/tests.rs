@@ -195,6 +195,7 @@ fn a_former_agents_folder_loses_only_its_ordinary_sandboxes() {
         executor_id: name.into(),
         container_id: "c".into(),
         age: Duration::ZERO,
+        ended_tasks: Vec::new(),
     };
     let stored = [(BatchId(1), [sandbox("kept")].into())];
     world.agent.restore_results(stored.into());

@@ -167,8 +167,8 @@ pub(super) fn versions(facts: &Facts) -> Vec<Finding> {
         Level::Warn,
         &title,
         &proxies,
-        "They keep working. Once all agents are upgraded, `mesos restart mesos-proxy` replaces them, which ends \
-         their open connections.",
+        "They keep working, and those before 1.16 open the ports of `uses` to strangers. Once all agents are upgraded, \
+         `mesos restart mesos-proxy` replaces them, which ends their open connections.",
     );
     check.or_ok(format!("All have {newest}"))
 }

@@ -12,7 +12,7 @@ use super::{Handler, Refusal, json, refuse};
 use crate::authority::{Member, PublicKey};
 use crate::people::Rank;
 use crate::protocol::{FRAMEWORK_PREFIX, ListedMachine, Listing, MachineState, Password, Request};
-use crate::roster::{ADMIN, Login, READER, Roster};
+use crate::roster::{ADMIN, Login, MONITOR, READER, Roster};
 use crate::secret::Secret;
 
 /// Maximum length of the name of a framework or a scaling group.
@@ -87,13 +87,13 @@ impl Handler<'_> {
             Request::RemoveMachine(address) => self.remove_machine(address, now),
             Request::ShowLogin(name) => Ok(json(self.password(&name)?)),
             Request::ResetLogin { principal, secret } => {
-                if ![ADMIN, READER].contains(&principal.as_str())
+                if ![ADMIN, MONITOR, READER].contains(&principal.as_str())
                     && self.person(&principal).is_none()
                 {
                     return refuse(
                         400,
                         format!(
-                            "Only '{ADMIN}', '{READER}', persons and programs can be reset. Remove any other login, and add it again."
+                            "Only '{ADMIN}', '{READER}', '{MONITOR}', persons and programs can be reset. Remove any other login, and add it again."
                         ),
                     );
                 }
@@ -110,7 +110,10 @@ impl Handler<'_> {
             }
             Request::RemoveLogin(name) => {
                 self.password(&name)?;
-                if !name.starts_with(FRAMEWORK_PREFIX) && !name.starts_with(TEAM_PREFIX) {
+                if !name.starts_with(FRAMEWORK_PREFIX)
+                    && !name.starts_with(TEAM_PREFIX)
+                    && name != MONITOR
+                {
                     return refuse(
                         400,
                         "Only logins of frameworks, members, persons and programs can be removed. `mesos logins reset` changes a password.",

@@ -11,7 +11,7 @@ use super::{Handler, Refusal, refuse};
 use crate::people::{Person, Rank, TeamAccess};
 use crate::protocol::FRAMEWORK_PREFIX;
 use crate::roster::LOCAL_LOGIN;
-use crate::roster::{ADMIN, Login, READER, Roster, SCHEDULER, change_of, find};
+use crate::roster::{ADMIN, Login, MONITOR, READER, Roster, SCHEDULER, change_of, find};
 use crate::secret::Secret;
 
 impl Handler<'_> {
@@ -105,7 +105,9 @@ impl Handler<'_> {
         now: Duration,
     ) -> Result<Value, Refusal> {
         self.password(principal)?;
-        if [READER, SCHEDULER].contains(&principal) || principal.starts_with(FRAMEWORK_PREFIX) {
+        if [MONITOR, READER, SCHEDULER].contains(&principal)
+            || principal.starts_with(FRAMEWORK_PREFIX)
+        {
             return refuse(
                 400,
                 format!("'{principal}' is not the login of a person or a program."),

@@ -103,7 +103,7 @@ impl<'a> Lookup<'a> {
             }
             // During an upgrade, it must still be able to run on all its agents.
             (_, Some(old)) if capable.is_empty() || !self.serves_resolved_image() => {
-                return unresolved(old.too_old());
+                return unresolved(old.too_old(extensions::FIRST_RELEASE));
             }
             _ if !capable.is_empty() => {}
             (ListState::Available, _)

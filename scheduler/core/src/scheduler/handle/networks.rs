@@ -118,8 +118,14 @@ impl NetworkHandler<'_> {
         let mut contents = Contents::default();
         network.guest_names = self.guest_names(group, &network);
         for member in self.store.all_in_network(group) {
-            let tasks = member.tasks_in(group).map(|it| it.task_id.clone());
-            contents.tasks.extend(tasks);
+            let is_guest = member.name.group().as_ref() != Some(group);
+            for instance in member.tasks_in(group) {
+                contents.tasks.insert(instance.task_id.clone());
+                match &member.spec_of(instance).task.private_network {
+                    Some(own) if !is_guest => contents.segments.add(&instance.task_id, own),
+                    _ => contents.segments.add_guest(&instance.task_id),
+                }
+            }
         }
         let reserved = self.store.all_in_network(group).flat_map(|member| {
             let names = reserved_names(member, group).into_iter();

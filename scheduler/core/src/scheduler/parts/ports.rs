@@ -64,6 +64,7 @@ impl Ports {
         &mut self,
         name: &Name,
         routes: BTreeMap<PublishedPort, Arc<[String]>>,
+        internal: &BTreeSet<PublishedPort>,
     ) {
         let before = self.by_owner.remove(name).unwrap_or_default();
         // A UDP port leaves out the instances whose own number is published.
@@ -79,6 +80,7 @@ impl Ports {
         for port in before.iter().filter(|it| !routes.contains_key(it)) {
             self.owners.remove(port);
             self.routing.lists.remove(port);
+            self.routing.internal.remove(port);
             // Another service may wait for the number.
             self.changes.insert(Changed::Proxies);
             self.is_unsent = true;
@@ -86,6 +88,11 @@ impl Ports {
         for (port, list) in routes {
             self.owners.insert(port, name.clone());
             self.by_owner.entry(name.clone()).or_default().push(port);
+            self.is_unsent |= if internal.contains(&port) {
+                self.routing.internal.insert(port).is_none()
+            } else {
+                self.routing.internal.remove(&port).is_some()
+            };
             if self.routing.lists.get(&port) != Some(&list) {
                 self.routing.lists.insert(port, list);
                 self.is_unsent = true;

@@ -189,7 +189,7 @@ impl<'a> Fit<'a> {
             .all()
             .filter(|it| !constraints.rule_out(&it.agent));
         let old = suitable.find(|known| known.agent.lacks_extensions_for(task))?;
-        Some(old.agent.too_old())
+        Some(old.agent.too_old(task.first_release()))
     }
 
     /// Returns a further clause if a constraint needs an attribute that no agent has.
@@ -281,7 +281,10 @@ impl<'a> Fit<'a> {
         } else if self.lacks_volumes_of(instance) {
             format!("does not offer them to the role '{}'", self.role)
         } else if known.agent.lacks_extensions_for(task) {
-            format!("can't run it: {}", known.agent.too_old())
+            format!(
+                "can't run it: {}",
+                known.agent.too_old(task.first_release())
+            )
         } else if let Some(obstacle) = known.agent.network_obstacle(task) {
             format!("can't have a private network: {obstacle}")
         } else {
@@ -391,7 +394,7 @@ pub(crate) fn lacking(task: &Task, shortage: Shortage) -> String {
     let needs = task.total_resources();
     match shortage {
         Shortage::Ability(ability) => ability.description().to_owned(),
-        Shortage::Extensions => format!("Mesos {} or later", extensions::FIRST_RELEASE),
+        Shortage::Extensions => format!("Mesos {} or later", task.first_release()),
         Shortage::Network => "private networks".to_owned(),
         Shortage::Constraint => "the properties that the constraints ask for".to_owned(),
         Shortage::Cpus => format!("{} CPUs", needs.cpus),

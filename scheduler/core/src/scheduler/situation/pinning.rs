@@ -48,9 +48,14 @@ pub(crate) fn gather<'a>(
         .flat_map(|it| it.tasks().map(|task| (&it.name, task)));
     let is_ending =
         |task: &Instance| task.goal != Goal::Run && copies.iter().any(|it| task.mounts(&it.id));
+    let external =
+        (task.group_volumes()).filter(|volume| task.external_volumes.contains(volume.name));
+    let mut external = external.filter_map(|volume| VolumeName::in_group_of(name, volume.name));
+    let unimported = external.find(|volume| current(store, volume).is_none());
     Pinning {
         hold: (restored.and_then(|it| against_restored(store, it, name, task, creates)))
             .or(moving.map(|it| Obstacle::VolumesMoving(it.agent.host.clone())))
+            .or(unimported.map(Obstacle::AwaitingImport))
             // Nothing can be moved from an agent that is away.
             .or(split.filter(|_| matches!(absence, None | Some(Obstacle::AgentDeactivated(_))))),
         ending: tasks.filter(|it| is_ending(it.1)).collect(),

@@ -2,6 +2,9 @@
 
 use std::path::Path;
 
+use extensions::image_settings::ALL_CAPABILITIES;
+use messages::v1::capability_info::Capability;
+
 use super::Problems;
 use crate::spec::{Task, Ulimit};
 
@@ -11,14 +14,15 @@ const MAX_HOSTNAME_BYTES: usize = 64;
 /// Maximum number of folders in memory. Agents have the same limit.
 const MAX_TMPFS: usize = 32;
 
+const MAX_EXTRA_HOSTS: usize = 100;
+
 impl Problems {
     pub(super) fn image_settings(&mut self, task: &Task) {
         let settings = &task.image_settings;
         self.require(
             settings.is_empty() || task.image_like_docker().is_some(),
             "container",
-            "must keep its image for 'hostname', 'init', 'read_only', 'shm_size', 'tmpfs', 'ulimits' and 'working_dir': \
-             change it with `mesos deploy`",
+            "must keep its image for settings such as 'hostname', 'read_only', 'tmpfs' and 'cap_drop': change it with `mesos deploy`",
         );
         self.require(
             settings.hostname.as_deref().is_none_or(is_hostname),
@@ -41,6 +45,23 @@ impl Problems {
                 "must not have 'soft' above 'hard'",
             );
         }
+        for name in &settings.cap_drop {
+            let is_known = Capability::from_str_name(name).is_some()
+                || [ALL_CAPABILITIES, "BPF", "CHECKPOINT_RESTORE", "PERFMON"]
+                    .contains(&name.as_str());
+            let message = format!("{name:?} is no capability: use names such as NET_RAW, or ALL");
+            self.require(is_known, "image_settings/cap_drop", &message);
+        }
+        self.require(
+            settings.pids_limit != Some(0),
+            "image_settings/pids_limit",
+            "must be 1 or more",
+        );
+        self.require(
+            settings.extra_hosts.len() <= MAX_EXTRA_HOSTS,
+            "image_settings/extra_hosts",
+            &format!("must be at most {MAX_EXTRA_HOSTS} lines"),
+        );
         self.tmpfs(task);
     }
 

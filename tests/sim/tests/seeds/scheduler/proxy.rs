@@ -46,6 +46,9 @@ impl Table for Ports {
         self.observer.note(Event::Fact(fact));
     }
 
+    /// The simulated clients are all on machines of the cluster.
+    fn restrict(&self, _: scheduler::proxy::Audience) {}
+
     fn report(&self) -> Report {
         Report {
             ports: self.lists.borrow().keys().map(|it| (*it, None)).collect(),

@@ -3,22 +3,25 @@
 
 use std::fs::{self, Permissions};
 use std::io::Write as _;
+use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
+use extensions::image_settings::{ALL_CAPABILITIES, ExtraHost};
 use images::Config;
-use launch::Volume;
+use launch::{Capabilities, Volume};
 use messages::v1::LinuxInfo;
 use messages::v1::linux_info::IpcMode;
 use messages::v1::r_limit_info::r_limit::Type;
 use model::image_rules::ImageRules;
+use rustix::thread::CapabilitySet;
 
 use super::super::{Pipeline, earlier};
 use super::executor;
 use crate::container::Kind;
 use crate::containerizer::LaunchError;
 use crate::isolator::linux_info;
-use crate::isolators::check_not_raised;
+use crate::isolators::{DOCKER_CAPABILITIES, check_not_raised};
 use crate::provisioner::{ImageError, failed, stop_signal};
 
 /// Mode of a container's copies of the host's network files.
@@ -50,6 +53,11 @@ impl Pipeline {
 
     /// Returns the signal that asks the main process to end. Like Docker, takes SIGTERM for an unknown one.
     pub(super) fn stop_signal(&self, image: &Config) -> Result<i32, LaunchError> {
+        if let Some(chosen) = &self.image_settings.stop_signal {
+            let unknown =
+                || LaunchError::Unsupported(format!("stop_signal {chosen:?} is no signal"));
+            return stop_signal::parse(chosen).ok_or_else(unknown);
+        }
         let (text, found) = (&image.stop_signal, stop_signal::parse(&image.stop_signal));
         if found.is_none() && !text.is_empty() {
             self.tell_task(&format!(
@@ -76,9 +84,39 @@ impl Pipeline {
         let tmpfs = tmpfs.map(|(path, options)| Volume::of_tmpfs(*options, path.clone()));
         self.info.volumes.extend(tmpfs);
         self.take_rlimits()?;
+        self.drop_capabilities();
+        if self.image_settings.max_processes.is_some()
+            && self.shared.isolators.get("cgroups/pids").is_none()
+        {
+            let text = "pids_limit needs an agent with cgroups/pids in --isolation";
+            return Err(LaunchError::Unsupported(text.to_owned()));
+        }
         self.reserve_first_process()?;
         self.name_host()?;
         self.set_command()
+    }
+
+    /// Leaves the container Docker's capabilities, without those that it drops.
+    fn drop_capabilities(&mut self) {
+        let names = &self.image_settings.dropped_capabilities;
+        if names.is_empty() {
+            return;
+        }
+        let dropped = names.iter().map(|name| match name.as_str() {
+            ALL_CAPABILITIES => CapabilitySet::all(),
+            // Docker grants none that this list lacks.
+            name => CapabilitySet::from_name(name).unwrap_or(CapabilitySet::empty()),
+        });
+        let mut kept = dropped.fold(DOCKER_CAPABILITIES, CapabilitySet::difference);
+        // The executor shares these, and must be able to signal a command that has changed its user.
+        if kept.contains(CapabilitySet::SETUID) {
+            kept.insert(CapabilitySet::KILL);
+        }
+        let granted = self.info.capabilities;
+        self.info.capabilities = Some(Capabilities {
+            effective: granted.and_then(|granted| Some(granted.effective? & kept.bits())),
+            bounding: granted.map_or(u64::MAX, |granted| granted.bounding) & kept.bits(),
+        });
     }
 
     fn name_host(&mut self) -> Result<(), LaunchError> {
@@ -143,11 +181,15 @@ pub(super) fn own_copy(
     file: &str,
     folder: &Path,
     hostname: Option<&str>,
+    extra_hosts: &[ExtraHost],
 ) -> Result<Volume, ImageError> {
     let adapt = |content: Vec<u8>| match (file, hostname) {
         ("/etc/hostname", Some(name)) => format!("{name}\n").into_bytes(),
-        ("/etc/hosts", Some(name)) => {
-            [content, format!("\n127.0.1.1 {name}\n").into_bytes()].concat()
+        ("/etc/hosts", _) if hostname.is_some() || !extra_hosts.is_empty() => {
+            let own = hostname.map(|name| format!("127.0.1.1 {name}\n"));
+            let extra = (extra_hosts.iter()).map(|host| host.line(Ipv4Addr::LOCALHOST.into()));
+            let lines: String = own.into_iter().chain(extra).collect();
+            [content, format!("\n{lines}").into_bytes()].concat()
         }
         _ => content,
     };

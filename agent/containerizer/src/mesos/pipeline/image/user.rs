@@ -47,6 +47,13 @@ impl Pipeline {
         let Some(name) = self.config.user.clone() else {
             return Ok(None);
         };
+        if self.config.has_framework_user {
+            user::create_for_framework(&name)?;
+            // The named user applies only inside the image. The sandbox and the fetcher are the framework's.
+            if let Some(named) = self.user_in_image() {
+                self.config.image_user = Some(named.to_owned());
+            }
+        }
         let parent = self.parent_in_image().map(|(_, inside)| inside);
         // A session shares its parent's user. A nested container must not, since it gets a new `/proc` and runs the fetcher.
         let may_share =
