@@ -40,7 +40,7 @@ pub(crate) fn machines_file(machines: &MachineAddresses) -> File {
     let elements: Vec<_> = ranges
         .map(|(first, last)| format!("{first}-{last}"))
         .collect();
-    File::public(kept(MACHINES_FILE), elements.join(", "))
+    File::secret(kept(MACHINES_FILE), elements.join(", "))
 }
 
 /// Starts the thread that keeps the table up to date. The table outlives it.
@@ -78,7 +78,7 @@ fn update(applied: &mut String, checks_table: bool) -> Result<()> {
     let is_gone =
         || run(Command::new("nft").args(["list", "chain", "inet", TABLE, "input"])).is_err();
     if rules != *applied || (checks_table && is_gone()) {
-        File::public(kept(RULES_FILE), &rules).write()?;
+        File::secret(kept(RULES_FILE), &rules).write()?;
         run(Command::new("nft").arg("-f").arg(kept(RULES_FILE)))?;
         info!("the ports {TASK_PORTS} answer only the cluster's machines, and {TRUSTED_FILE}");
         // A line with a mistake must not keep new machines out.

@@ -273,14 +273,13 @@ fn delete_a_team(office: &Office) {
 fn change_the_schedulers_user(office: &Office) {
     let server = office.server();
     server.run("echo daemon > /etc/mesos-scheduler/user; systemctl restart mesos-scheduler");
-    server.wait_until(
-        "journalctl -u mesos-master | grep \"ignoring the framework's changed 'user'\"",
-    );
+    server.wait_until(&deploy("job: who, command: '[ $(id -un) = daemon ]'"));
+    server.run("mesos trigger who");
     let logs = office
         .laptop()
         .spawn_as("root", "mesos logs --follow shop/web");
     logs.wait_for_line("hello");
-    // A new master learns the user from the scheduler, unless an agent tells it the former one first.
+    // A new master learns the user from the scheduler.
     server.run("systemctl stop mesos-agent; systemctl restart mesos-master");
     server.wait_until("mesos frameworks --json | grep '\"user\":\"daemon\"'");
     office.laptop().wait_until("mesos status | grep shop/web");

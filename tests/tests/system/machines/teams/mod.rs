@@ -291,7 +291,7 @@ fn keep_to_quota_and_rules(ann: Visit<'_>, admin: Visit<'_>) {
 
 fn confine_a_framework(spark: Visit<'_>) {
     let with_login = |command: &str| format!(". framework/environment; {command}");
-    spark.run(&with_login("mesos run '[ $(id -un) = nobody ]'"));
+    spark.run(&with_login("mesos run '[ $(id -un) = framework-spark ]'"));
     let with_host_path = r#"mesos execute --task='{"name": "a", "task_id": {"value": "a"}, "agent_id": {"value": ""},
         "resources": [{"name": "cpus", "type": "SCALAR", "scalar": {"value": 0.1}}], "command": {"value": "true"},
         "container": {"type": "MESOS", "volumes": [{"mode": "RO", "container_path": "a", "host_path": "/var/lib"}]}}'"#;

@@ -185,7 +185,7 @@ fn frameworks_run_with_what_one_command_issues() {
     server.run("mesos logins add-framework examples --address=127.0.0.1 --output=examples");
     let start = ". examples/environment;";
     server.run(&format!(
-        "{start} example-framework $MESOS_MASTER 2 '[ $(id -un) = nobody ]'"
+        "{start} example-framework $MESOS_MASTER 2 '[ $(id -un) = framework-examples ]'"
     ));
     let as_root = format!("{start} mesos run --user=root true");
     assert_refused(server, &as_root, "not authorized");
