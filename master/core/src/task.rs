@@ -138,7 +138,8 @@ impl Task {
             .container
             .as_ref()
             .and_then(|own| own.docker.as_ref());
-        (self.details.health_check.as_ref()).is_some_and(|check| check.command.is_some())
+        let check = self.details.health_check.as_ref();
+        check.is_some_and(|check| check.command.is_some() || check.http.is_some())
             || docker.is_some_and(|docker| !docker.parameters.is_empty())
     }
 
