@@ -46,27 +46,32 @@ pub(crate) fn machines_file(machines: &MachineAddresses) -> File {
 /// Starts the thread that keeps the table up to date. The table outlives it.
 pub(crate) fn keep_closed() {
     thread::spawn(|| {
-        let (mut applied, mut last_error) = (String::new(), None);
+        let (mut applied, mut has_failed, mut last_warning) = (String::new(), false, None);
         for reading in (0..READINGS_PER_CHECK).cycle() {
             // A fault is tried again only at the next check.
-            if reading == 0 || last_error.is_none() {
-                let error = update(&mut applied, reading == 0).err();
-                let error = error.map(|error| error.to_string());
-                if let Some(error) = error.as_ref().filter(|_| error != last_error) {
-                    warn!("can't close the ports {TASK_PORTS} to strangers: {error}");
+            if reading == 0 || !has_failed {
+                let result = update(&mut applied, reading == 0);
+                has_failed = result.is_err();
+                let warning = result.unwrap_or_else(|error| {
+                    Some(format!(
+                        "can't close the ports {TASK_PORTS} to strangers: {error}"
+                    ))
+                });
+                if let Some(warning) = warning.as_ref().filter(|_| warning != last_warning) {
+                    warn!("{warning}");
                 }
-                last_error = error;
+                last_warning = warning;
             }
             thread::sleep(READ_INTERVAL);
         }
     });
 }
 
-/// Applies the rules if they differ from the `applied` ones, or if the table is gone.
-fn update(applied: &mut String, checks_table: bool) -> Result<()> {
+/// Applies the rules if they differ from the `applied` ones, or if the table is gone. Returns a warning about the site's file.
+fn update(applied: &mut String, checks_table: bool) -> Result<Option<String>> {
     // Until a server of this release has answered, nobody knows the machines.
     let Some(machines) = read(kept(MACHINES_FILE))? else {
-        return Ok(());
+        return Ok(None);
     };
     let (trusted, mistake) = parse_networks(&read(TRUSTED_FILE)?.unwrap_or_default());
     let forwarding = read("/proc/sys/net/ipv4/ip_forward")?;
@@ -81,13 +86,12 @@ fn update(applied: &mut String, checks_table: bool) -> Result<()> {
         File::secret(kept(RULES_FILE), &rules).write()?;
         run(Command::new("nft").arg("-f").arg(kept(RULES_FILE)))?;
         info!("the ports {TASK_PORTS} answer only the cluster's machines, and {TRUSTED_FILE}");
-        // A line with a mistake must not keep new machines out.
-        mistake.inspect(|line| {
-            warn!("{TRUSTED_FILE}: ignoring {line:?}, which is no address or subnet")
-        });
         *applied = rules;
     }
-    Ok(())
+    // A line with a mistake must not keep new machines out.
+    Ok(mistake.map(|line| {
+        format!("{TRUSTED_FILE}: ignoring {line:?}. Write one address or subnet on each line")
+    }))
 }
 
 fn read(path: impl AsRef<std::path::Path>) -> io::Result<Option<String>> {
@@ -100,7 +104,9 @@ fn read(path: impl AsRef<std::path::Path>) -> io::Result<Option<String>> {
 /// Returns the networks in the site's file, and its first line that names none.
 fn parse_networks(text: &str) -> (Vec<IpNet>, Option<String>) {
     let (mut networks, mut mistake) = (Vec::new(), None);
-    let lines = text.lines().filter_map(|line| line.split('#').next());
+    let lines = text
+        .split(['\r', '\n'])
+        .filter_map(|line| line.split('#').next());
     for line in lines.map(str::trim).filter(|line| !line.is_empty()) {
         let address = || line.parse::<std::net::IpAddr>().map(IpNet::from);
         match line.parse::<IpNet>().or_else(|_| address()) {

@@ -2,11 +2,13 @@
 
 use serde_json::json;
 use tests::images::TestImage;
-use tests::machines::Machine;
+use tests::machines::{Machine, Machines};
 
 use super::{assert_refused, await_agent, machines};
 
 const CURL: &str = "curl -sf --max-time 1";
+
+const BEHIND_SERVER: &str = "198.51.100.2";
 
 /// A second network behind the server, whose only host serves a page.
 const SECOND_NETWORK: &str = "ip netns add lan
@@ -19,7 +21,7 @@ const SERVICES: &str = "mesos deploy - <<'END'
 - {service: db, image: box, ports: [{container: 80}], health: /, constraints: [hostname IS 10.0.0.1], kill_grace: 0}
 - {service: app, image: box, ports: [{container: 80, publish: 8000}], health: /, uses: [db], kill_grace: 0,
    constraints: [hostname IS 10.0.0.2]}
-- {service: plain, command: 'echo order > data/rows; exec python3 -m http.server $PORT0', health: /,
+- {service: plain, command: 'echo order > data/rows; exec python3 -m http.server $PORT0', health: '/?key=hunter2',
    volumes: [{path: data, size: 10MB}], constraints: [hostname IS 10.0.0.1]}
 END";
 
@@ -42,7 +44,19 @@ mesos deploy .";
 #[test]
 fn a_secured_cluster_leaks_nothing() {
     let machines = machines(3);
-    let (server, agent, stranger) = (&machines[1], &machines[2], &machines[3]);
+    machines[3].run("apt install ./mesos_*.deb; mv /usr/sbin/nft .");
+    assert_refused(
+        &machines[3],
+        "mesos init --servers 10.0.0.3",
+        "Install the package nftables",
+    );
+    create(&machines);
+    check(&machines, &[BEHIND_SERVER]);
+}
+
+/// Makes a cluster of the machines 1 and 2, with services. Machine 3 is a stranger.
+pub(crate) fn create(machines: &Machines) {
+    let (server, agent) = (&machines[1], &machines[2]);
     let image = TestImage::busybox().config(json!({
         "Cmd": ["sh", "-c", "echo hello > /tmp/index.html; exec httpd -f -h /tmp"],
     }));
@@ -52,14 +66,16 @@ fn a_secured_cluster_leaks_nothing() {
     }
     server.run("sysctl -w net.ipv4.ip_forward=0; mesos init --servers 10.0.0.1");
     server.run(SECOND_NETWORK);
-    let join = format!("mesos join {}", server.run("mesos token agent"));
-    agent.run("mv /usr/sbin/nft .");
-    assert_refused(agent, &join, "Install the package nftables");
-    agent.run(&format!("mv nft /usr/sbin; {join}"));
+    agent.run(&format!("mesos join {}", server.run("mesos token agent")));
     await_agent(server, 2);
     server.run(SERVICES);
+}
+
+/// Tries each way in. The stranger must not reach the hosts `unrouted` through the server.
+pub(crate) fn check(machines: &Machines, unrouted: &[&str]) {
+    let (server, agent, stranger) = (&machines[1], &machines[2], &machines[3]);
     check_ports(server, agent, stranger);
-    check_forwarding(server, stranger);
+    check_forwarding(server, stranger, unrouted);
     check_frameworks(server);
     check_monitoring(server);
     check_compose(server, stranger);
@@ -85,30 +101,32 @@ fn check_ports(server: &Machine, agent: &Machine, stranger: &Machine) {
     // The table returns after a firewall's reload, and follows the site's file.
     server.run("nft delete table inet mesos-task-ports");
     server.wait_until("nft list table inet mesos-task-ports");
+    server.run("echo 10.0.0.3,10.0.0.9 > /etc/mesos/trusted_networks");
+    server.wait_until("journalctl -u mesos-membership | grep 'ignoring \"10.0.0.3,10.0.0.9'");
     server.run(r"printf '\xef\xbb\xbf# the office\r\n10.0.0.3\r\n' > /etc/mesos/trusted_networks");
     for address in &own {
         stranger.wait_until(&format!("{CURL} {address}"));
     }
 }
 
-fn check_forwarding(server: &Machine, stranger: &Machine) {
+fn check_forwarding(server: &Machine, stranger: &Machine, unrouted: &[&str]) {
     let container =
         server.run(r"mesos exec db -- ip -4 -o address show eth0 | grep -Po 'inet \K[\d.]+'");
-    let behind = [container.as_str(), "198.51.100.2"];
-    for address in behind {
+    let behind = [&[container.as_str()], unrouted].concat();
+    for address in &behind {
         server.wait_until(&format!("{CURL} {address}"));
         stranger.run(&format!("ip route add {address} via 10.0.0.1"));
         assert_closed(stranger, address);
     }
-    server.run("mesos exec db -- wget -qO- 198.51.100.2");
+    server.run(&format!("mesos exec db -- wget -qO- {BEHIND_SERVER}"));
 
     // Nothing else has kept the stranger out, and the agent restores its rules.
     server.run("systemctl stop mesos-agent; iptables -t mangle -F FORWARD");
-    for address in behind {
+    for address in &behind {
         stranger.wait_until(&format!("{CURL} {address}"));
     }
     server.run("systemctl start mesos-agent");
-    for address in behind {
+    for address in &behind {
         stranger.wait_until(&format!("! {CURL} {address}"));
     }
     await_agent(server, 1);
@@ -165,13 +183,15 @@ fn check_monitoring(server: &Machine) {
     ] {
         assert_eq!(status(&format!("10.0.0.{other}")), "403", "{other}");
     }
-    let containers = server.run(
-        "curl -sf --cacert authority.pem -u reader:$(mesos logins show reader) https://10.0.0.1:5051/containers",
-    );
-    assert!(
-        containers.contains("plain") && !containers.contains("echo order"),
-        "{containers}"
-    );
+    let as_reader = "curl -s --cacert authority.pem -u reader:$(mesos logins show reader)";
+    for page in ["5051/containers", "5051/state", "5050/state", "5050/tasks"] {
+        let seen = server.run(&format!("{as_reader} https://10.0.0.1:{page}"));
+        assert!(seen.contains("plain"), "{seen}");
+        assert!(
+            !seen.contains("echo order") && !seen.contains("hunter2"),
+            "{seen}"
+        );
+    }
 }
 
 fn check_compose(server: &Machine, stranger: &Machine) {

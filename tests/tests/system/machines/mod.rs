@@ -10,7 +10,7 @@ pub(crate) mod kept_extras;
 pub(crate) mod kept_files;
 pub(crate) mod kept_local;
 pub(crate) mod kept_work;
-mod leaks;
+pub(crate) mod leaks;
 mod teams;
 pub(crate) mod three_servers;
 pub(crate) mod upgrades;

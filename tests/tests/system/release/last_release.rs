@@ -10,7 +10,7 @@ use crate::loopback::packages::repository;
 use crate::machines::kept_cluster::{AGENT, LAPTOP};
 use crate::machines::upgrades::{assert_is_upgraded, open_with_extras, under_load};
 use crate::machines::{assert_refused, await_agent, await_service, deb, machines};
-use crate::machines::{kept_cluster, kept_extras, kept_files, kept_local, kept_work};
+use crate::machines::{kept_cluster, kept_extras, kept_files, kept_local, kept_work, leaks};
 
 /// Creates a cluster with the last release. Each machine has this release's package as `new.deb`.
 fn last_release() -> Machines {
@@ -124,4 +124,26 @@ fn a_compose_project_and_batches_go_on_through_an_upgrade() {
     kept_work::check(&machines);
     kept_work::finish_batch(&machines);
     kept_work::use_up(&mut machines);
+}
+
+#[test]
+fn an_upgrade_closes_the_leaks_and_restarts_no_task() {
+    let machines = Machines::start(3, &package_in("target/last-release/packages"));
+    leaks::create(&machines);
+    let (server, stranger) = (&machines[1], &machines[3]);
+    let used = server.wait_until("mesos exec app -- sh -c 'echo 10.0.0.1:$DB_PORT'");
+    for open in [used, server.run("mesos addresses plain")] {
+        stranger.wait_until(&format!("curl -sf --max-time 1 {open}"));
+    }
+    let tasks = r"mesos ps 2> /dev/null | grep -Eo '^(app|db|plain)@\w+' | sort";
+    let before = server.run(tasks);
+    for number in [2, 1] {
+        fs::copy(deb(), machines[number].path("/root/new.deb")).unwrap();
+        upgrade(&machines[number]);
+    }
+    server.wait_until(&format!("mesos doctor | grep 'Behind {RELEASE}: proxy'"));
+    server.run("mesos exec app -- sh -c 'wget -qO- $DB_ADDRESS'; mesos restart mesos-proxy");
+    // Until its next boot, nothing tells who has turned the server's forwarding on.
+    leaks::check(&machines, &[]);
+    assert_eq!(server.run(tasks), before);
 }
