@@ -234,7 +234,7 @@ fn default_for(effect: Effect) -> Option<String> {
     let cluster = Settings::load().ok()?.default_for_reading()?;
     if effect == Effect::Reads {
         note(&format!(
-            "Showing {cluster} (--master={}). You have several clusters.",
+            "Showing {cluster} (--master={}). You have several clusters, and --master=local names your mesos-local.",
             cluster.name
         ));
     }

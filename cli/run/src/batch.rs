@@ -39,7 +39,7 @@ pub(crate) async fn run(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
         && master_flags(&cluster).await.is_empty()
     {
         program::caution(
-            "your login is in no team, so the cluster may refuse it. Ask an administrator for `mesos teams add`",
+            "your login is in no team, or only reads there, so the cluster may refuse it. Ask an administrator for `mesos teams add`",
         );
     }
     let mut base = Settings {

@@ -83,7 +83,6 @@ impl Effect {
             matches = rest;
         }
         match words.join(" ").as_str() {
-            "deploy" if matches.get_flag("dry_run") => Self::Reads,
             "defaults" if matches.contains_id("adopt") => Self::Changes,
             "trace" if matches.contains_id("command") => Self::Changes,
             command if READING.contains(&command) => Self::Reads,
@@ -117,7 +116,7 @@ mod tests {
             ("quota remove shop", Effect::Changes),
             ("secret ls", Effect::Reads),
             ("deploy shop.yaml", Effect::Changes),
-            ("deploy shop.yaml --dry-run", Effect::Reads),
+            ("deploy shop.yaml --dry-run", Effect::Changes),
             ("defaults", Effect::Reads),
             ("defaults --adopt=task-homes", Effect::Changes),
             ("trace --task=web", Effect::Reads),

@@ -34,7 +34,15 @@ pub(crate) fn program() -> String {
 /// Adds `--master` to the commands that a message has in backticks, and shortens its resources.
 /// JSON, definitions and the output of tasks must not pass through this.
 pub(crate) fn polish(message: &str) -> String {
-    plain_resources(message).replace(COMMAND, &format!("`{} ", program()))
+    let own = format!("`{} ", program());
+    let polished = plain_resources(message).replace(COMMAND, &own);
+    // These don't act on a master.
+    ["init", "join", "login"]
+        .iter()
+        .fold(polished, |text, command| {
+            let text = text.replace(&format!("{own}{command} "), &format!("{COMMAND}{command} "));
+            text.replace(&format!("{own}{command}`"), &format!("{COMMAND}{command}`"))
+        })
 }
 
 /// Shortens resources as masters and agents write them, in the form of Apache Mesos:

@@ -130,7 +130,10 @@ async fn unfinished_service(scheduler: &Scheduler<'_>, id: &DeploymentId) -> Str
         return "NAME".to_owned();
     };
     let failed = deployment.failure.map(|failure| failure.workload);
-    let open = deployment.services.into_iter().map(|it| it.name);
+    let mut open = deployment.services;
+    // The others may only wait for a service that needs its user.
+    open.sort_by_key(|service| service.remedy.is_none());
+    let open = open.into_iter().map(|service| service.name);
     let failed = deployment.failed.or(failed);
     let mut names = failed.into_iter().chain(open).chain(deployment.names);
     names.next().unwrap_or_else(|| "NAME".to_owned())

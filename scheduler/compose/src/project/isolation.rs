@@ -59,7 +59,7 @@ fn dropped(service: Field<'_>) -> BTreeSet<String> {
         let name = name(item);
         if CAPABILITIES_OF_ROOT.contains(&name.as_str()) {
             item.warn(
-                "has no effect unless an administrator sets `user: root`. `ping` works without it",
+                "is limited unless an administrator sets `user: root`: MKNOD has no effect, and NET_RAW allows only `ping`",
             );
         } else if !CAPABILITIES.contains(&name.as_str()) {
             item.refuse(

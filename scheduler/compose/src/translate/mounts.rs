@@ -96,7 +96,7 @@ impl<'a> Mounts<'a> {
                 }
                 Source::Named { name, subpath, .. } => {
                     self.add_volume(name, subpath.as_deref(), mount, definition);
-                    let words = if self.external.contains(name) {
+                    let words = if self.awaits_import(name) {
                         "a volume that must be imported"
                     } else {
                         "a volume"
@@ -111,6 +111,11 @@ impl<'a> Mounts<'a> {
             let line = (source, words);
             self.summary.entry(line).or_default().insert(service_name);
         }
+    }
+
+    fn awaits_import(&self, volume: &str) -> bool {
+        let mut existing = self.destination.volumes.iter().flatten();
+        self.external.contains(volume) && !existing.any(|name| name == volume)
     }
 
     fn add_volume(
@@ -252,7 +257,7 @@ impl<'a> Mounts<'a> {
                 "names a file outside the project, which can't become a volume. Add `:ro` for the agent's file, or move \
                  it beside the Compose file",
             ),
-            (true, false) if self.external.contains(&volume.name) => self.report.warn(
+            (true, false) if self.awaits_import(&volume.name) => self.report.warn(
                 place,
                 &format!(
                     "has files, so its services wait for `mesos volumes import {}/{} {}`",
@@ -261,6 +266,7 @@ impl<'a> Mounts<'a> {
                     volume.root.display()
                 ),
             ),
+            (true, false) if self.external.contains(&volume.name) => {}
             (true, false) => self.report.warn(
                 place,
                 "becomes a volume that starts empty. For that path on the agent, write `bind: {create_host_path: false}` \
