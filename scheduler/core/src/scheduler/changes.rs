@@ -138,9 +138,11 @@ impl Changed {
         match self {
             Self::Subscribed | Self::Groups | Self::VolumesNeedOffers => true,
             Self::AgentRestarted | Self::NetworkSupport | Self::DrainEnded(_) => true,
-            Self::Descriptions | Self::Memories => {
-                (queue.iter()).any(|(_, it)| it.revision.spec.task.has_persistent_volumes())
-            }
+            Self::Descriptions | Self::Memories => queue.iter().any(|(_, demand)| {
+                let spec = &demand.revision.spec;
+                spec.task.has_persistent_volumes()
+                    || (*self == Self::Memories && spec.job().is_some())
+            }),
             // The workload's constraints may now allow the task's agent.
             Self::TaskEnded(name, ..) => queue.contains(name),
             // The agent for which a launch has held out may now be full or away.

@@ -323,6 +323,8 @@ pub enum Shortage {
     Volume,
     /// The agent's proxy does not serve the services that the task uses.
     Proxy,
+    /// The agent has not told this leader which runs it has had.
+    Answer,
     /// The agent is scheduled for maintenance.
     Maintenance,
     /// A job's attempts can't start on the agent, so it waits for room on another.

@@ -133,6 +133,19 @@ fn no_launch_erases_the_memory_of_an_agent_that_is_silent_at_first() {
 }
 
 #[test]
+fn a_run_goes_only_to_an_agent_that_has_answered_the_new_leader() {
+    let mut cluster = with_job("work", Job::default());
+    cluster.loses_recalls = true;
+    cluster.restart_after(Duration::from_secs(1));
+    trigger(&mut cluster, "job");
+    cluster.pass(90);
+    assert!(starts(&cluster, "job").is_empty());
+    cluster.loses_recalls = false;
+    cluster.pass(15);
+    assert_eq!(starts(&cluster, "job"), [1]);
+}
+
+#[test]
 fn an_older_state_is_noticed_although_its_first_leader_has_launched_and_died() {
     let (mut cluster, export) = with_three_later_runs(0);
     cluster.records = export;

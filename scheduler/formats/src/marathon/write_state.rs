@@ -236,6 +236,7 @@ pub fn queue_item(workload: &Workload, now: Timestamp) -> Option<Value> {
             | Shortage::Ability(_)
             | Shortage::Extensions
             | Shortage::Proxy
+            | Shortage::Answer
             | Shortage::Network
             | Shortage::Tunnel
             | Shortage::Address

@@ -238,7 +238,10 @@ pub(super) fn obstacle_summary(obstacle: &Obstacle) -> String {
         }
         Obstacle::VolumesMoving(host) => format!("its volumes are moving to {host}"),
         Obstacle::AwaitingImport(volume) => {
-            format!("waiting for the import of the volume {}", volume.name)
+            format!(
+                "waiting for `mesos volumes import {} FOLDER`",
+                shell_word(&volume.to_string())
+            )
         }
         Obstacle::VolumesApart(one, other) => format!("its volumes are on {one} and on {other}"),
         Obstacle::VolumeBusy(name) => format!("waiting for a task of {name} to leave its volume"),
@@ -370,11 +373,8 @@ fn word_advice(workload: &Workload, state: &State, obstacle: &Obstacle) -> Optio
                 "`mesos volumes` lists them, and `mesos volumes move VOLUME {one}` brings one from {other} to the others."
             ));
         }
-        Obstacle::AwaitingImport(volume) => {
-            return Some(format!(
-                "`mesos volumes import {} FOLDER` brings its data, and then it starts. To start without data, import an empty folder.",
-                shell_word(&volume.to_string())
-            ));
+        Obstacle::AwaitingImport(_) => {
+            return Some("To start without data, import an empty folder.".to_owned());
         }
         Obstacle::CopyUnchecked(host) => {
             return Some(format!(
@@ -494,6 +494,7 @@ pub(super) fn wanted(shortage: Shortage) -> String {
         Shortage::Gpus => "GPUs",
         Shortage::Ports => "ports",
         Shortage::Volume => "the agent with the volumes",
+        Shortage::Answer => "an agent that answers the scheduler",
         Shortage::Proxy => "a proxy that serves what it uses",
         Shortage::Maintenance => "an agent without maintenance",
         Shortage::BrokenAgent => "an agent on which it can start",

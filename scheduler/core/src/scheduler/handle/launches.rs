@@ -279,6 +279,12 @@ impl<'a> Launcher<'a> {
         if known.is_some_and(|known| known.agent.lacks_extensions_for(&spec.task)) {
             return Err(Shortage::Extensions);
         }
+        // A run would replace the agent's memory of a lost state's run.
+        if spec.job().is_some()
+            && (self.memories).owes_answer(known.map_or(agent, |known| &known.agent))
+        {
+            return Err(Shortage::Answer);
+        }
         check_reach(self.store, (self.proxies, self.routers), name, spec, agent)
     }
 

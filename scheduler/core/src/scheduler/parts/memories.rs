@@ -1,7 +1,7 @@
 //! The launches that agents remember, as far as they have told this leader.
 //!
 //! A new leader can't tell whether its state is the latest one. So it asks each agent that is there, once, and starts no
-//! run before they have answered. Only after a restore does it wait for absent agents, and briefly.
+//! run before they have answered. One that stays silent gets no run. Only after a restore does it wait for absent agents, and briefly.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem;
@@ -164,6 +164,12 @@ impl Memories {
     pub(crate) fn has_gap(&self, agent: &Agent) -> bool {
         agent.has_extensions() == Some(false)
             || (self.asked(agent).is_some() && !self.has_heard(agent))
+    }
+
+    /// Returns whether an agent has been asked, and is able to answer, but has not.
+    pub(crate) fn owes_answer(&self, agent: &Agent) -> bool {
+        let is_asked = !self.is_refused && may_answer(agent) && self.asked(agent).is_some();
+        is_asked && !self.has_answered(agent)
     }
 
     fn has_answered(&self, agent: &Agent) -> bool {
