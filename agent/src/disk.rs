@@ -98,8 +98,8 @@ pub trait Disk: Send + Sync + fmt::Debug {
         None
     }
 
-    /// Makes all that was written to the filesystem of `path` before this call survive a power failure.
-    fn sync(&self, _path: PathBuf) -> Answer<()> {
+    /// Makes all that was written to sandboxes before this call survive a power failure. Reports each error of a write once.
+    fn sync(&self) -> Answer<()> {
         Box::pin(async { Ok(()) })
     }
 
@@ -136,6 +136,9 @@ pub trait Disk: Send + Sync + fmt::Debug {
 pub struct RealDisk {
     /// Lock file of the work directory, locked while the agent runs.
     _lock: File,
+    /// A folder in the filesystem of the sandboxes. syncfs(2) reports each error since its descriptor was opened, while a
+    /// later one misses those that any program has seen.
+    filesystem: Arc<File>,
     stored: Sandboxes,
     ballast: Arc<Mutex<Ballast>>,
     /// Whether the agent can mount volumes. Otherwise tasks must be able to follow a link to them.
@@ -177,12 +180,20 @@ impl RealDisk {
             .open(&path)
             .map_err(failed)?;
         keep_private(&file).map_err(failed)?;
+        let sandboxes = agent_core::paths::agents(work_dir);
+        let filesystem = if sandboxes.is_dir() {
+            &sandboxes
+        } else {
+            work_dir
+        };
+        let filesystem = Arc::new(File::open(filesystem).map_err(failed)?);
         let deadline = Instant::now() + LOCK_TIMEOUT;
         loop {
             match flock(&file, FlockOperation::NonBlockingLockExclusive) {
                 Ok(()) => {
                     return Ok(Self {
                         _lock: file,
+                        filesystem,
                         stored: Sandboxes::new(work_dir),
                         ballast: Arc::default(),
                         mounts_volumes: false,
@@ -290,9 +301,9 @@ impl Disk for RealDisk {
         }))
     }
 
-    fn sync(&self, path: PathBuf) -> Answer<()> {
-        let sync = move || io::Result::Ok(syncfs(File::open(path)?)?);
-        aside(move || sync().map_err(|error| error.to_string()))
+    fn sync(&self) -> Answer<()> {
+        let filesystem = Arc::clone(&self.filesystem);
+        aside(move || syncfs(&filesystem).map_err(|error| error.to_string()))
     }
 
     fn successes(&self, sandbox: &Path) -> Option<String> {

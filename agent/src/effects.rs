@@ -143,10 +143,7 @@ impl Agent {
                 );
             }
             Effect::SyncResults => {
-                let syncing = self
-                    .ports
-                    .disk
-                    .sync(agent_core::paths::agents(&self.work_dir));
+                let syncing = self.ports.disk.sync();
                 context.run_as("sync results", syncing, |agent, result, context| {
                     agent.input(Input::ResultsSynced(result), context);
                 });

@@ -91,3 +91,16 @@ impl SharedSandbox {
         self.uploads.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
+
+/// Returns whether the sandbox's filesystem has no room for a further small file.
+pub(crate) fn is_disk_full() -> bool {
+    const SMALL_FILE_BYTES: u64 = 64 << 10;
+    // An image has its own working directory. Without one, the folders above the sandbox may be closed to this user.
+    let sandbox = std::env::var_os("MESOS_SANDBOX").unwrap_or_default();
+    let disk = rustix::fs::statvfs(sandbox).or_else(|_| rustix::fs::statvfs("."));
+    disk.is_ok_and(|disk| {
+        let free_bytes = disk.f_bavail.saturating_mul(disk.f_frsize);
+        (disk.f_blocks > 0 && free_bytes < SMALL_FILE_BYTES)
+            || (disk.f_files > 0 && disk.f_favail == 0)
+    })
+}

@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 
 use extensions::results::has_result;
 use messages::v1::{Labels, TaskId, TaskInfo};
+use rustix::io::Errno;
 use rustix::process::Signal;
 use tokio::sync::{Notify, OnceCell, oneshot};
 use tokio::time::timeout;
@@ -18,7 +19,7 @@ use crate::children::Children;
 use crate::command::{Command, Setting, Variables};
 use crate::exit::Exit;
 use crate::first_process::{self, FirstProcess};
-use crate::folder::SharedSandbox;
+use crate::folder::{SharedSandbox, is_disk_full};
 use crate::machine::{KillSignal, Machine, Pending, Running, Started};
 use crate::output::Output;
 use crate::process_tree::{self, Process};
@@ -266,6 +267,7 @@ impl Processes {
     }
 
     /// Like [`Self::exit`], for a command whose output is its result. It is killed and fails once some of that is lost.
+    /// If it fails on a full disk, that counts as the cause.
     async fn exit_with_result(mut self, leader: oneshot::Receiver<Exit>) -> Result<Exit, String> {
         let mut ending = pin!(self.clone().exit(leader));
         let exit = tokio::select! {
@@ -275,7 +277,9 @@ impl Processes {
                 ending.await
             }
         };
-        let errno = self.output().errno();
+        let has_failed = matches!(exit, Ok(Exit::Status(1..)));
+        let lacks_space = || (has_failed && is_disk_full()).then(|| Errno::NOSPC.raw_os_error());
+        let errno = self.output().errno().or_else(lacks_space);
         errno.map_or(exit, |errno| Ok(Exit::OutputLost { errno }))
     }
 

@@ -398,7 +398,7 @@ impl Commands {
             return self.task_refused(task, &end, now);
         }
         self.throttle.iter_mut().for_each(|it| it.allow(1));
-        if details.lacks_space {
+        if details.lacks_space || details.is_disk_fault {
             self.agents.lacks_space(&task.agent, now);
         } else if self.phase != Phase::Loading {
             self.judge_agent(task, &end, cause, now);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use extensions::ends::{self, Details, LaunchStage, Limit, TaskEnd};
+use extensions::ends::{self, Details, ExecutorFate, LaunchStage, Limit, TaskEnd};
 use messages::v1::task_status::Reason;
 use messages::v1::{TaskState, TaskStatus};
 use model::claims::PREEMPTED_FOR_LABEL;
@@ -67,6 +67,9 @@ pub struct Circumstances {
     /// Whether the agent has refused it for a full disk.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) lacks_space: bool,
+    /// Whether the agent's disk was full or failed while it ran. It may have filled the disk itself, so its repeats count.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_disk_fault: bool,
     /// Whether the master has refused it for a limit of its team.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_over_limit: bool,
@@ -114,6 +117,7 @@ impl Circumstances {
             is_preempted: false,
             preempted_for: None,
             lacks_space: false,
+            is_disk_fault: false,
             is_over_limit: false,
             framework: String::new(),
             executor: None,
@@ -137,8 +141,13 @@ impl Circumstances {
         let mut labels = status.labels.iter().flat_map(|it| &it.labels);
         let claimant = labels.rfind(|it| it.key == PREEMPTED_FOR_LABEL);
         let facts = TaskEnd::of(status);
+        // An eviction, which ends the executor, blames the command.
+        let is_disk_fault = facts.details.limit == Some(Limit::AgentDisk)
+            && facts.details.executor != Some(ExecutorFate::Gone);
+        let is_disk_fault = is_disk_fault && facts.cause == ends::Cause::Limit;
         Self {
             cause: match facts.cause {
+                _ if is_disk_fault => Cause::Cluster,
                 ends::Cause::Launch => Cause::Launch,
                 ends::Cause::Executor => Cause::Executor,
                 ends::Cause::Exit
@@ -156,6 +165,7 @@ impl Circumstances {
             is_preempted: facts.cause == ends::Cause::Preemption,
             preempted_for: claimant.and_then(|it| it.value.clone()),
             lacks_space: facts.stage == LaunchStage::DiskFull,
+            is_disk_fault,
             is_over_limit: status.reason() == Reason::TaskUnauthorized
                 && matches!(end, Ended::Lost { .. }),
             framework: framework.to_owned(),

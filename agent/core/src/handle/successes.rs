@@ -2,12 +2,16 @@
 //!
 //! The update waits here, before the agent records it, so that no checkpoint or report can tell of it earlier. One sync runs
 //! at a time, and covers all commands that have ended before its start. The end of a container waits for its successes.
+//!
+//! A failed sync doesn't tell whose files are lost. So it fails all commands that were running, whenever they end.
 
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
+use extensions::ends::{Details, Limit};
 use extensions::results::has_result;
 use messages::v1::task_status::Reason;
 use messages::v1::{TaskState, TaskStatus};
@@ -30,6 +34,8 @@ pub(crate) struct Successes {
     waiting: Vec<Success>,
     /// The containers that have ended while one of their successes waits.
     exits: Vec<(ContainerId, Option<Termination>)>,
+    /// The commands that were running when the latest sync failed, with its error.
+    spoiled: BTreeMap<(FrameworkId, TaskId), String>,
 }
 
 #[derive(Debug)]
@@ -145,10 +151,20 @@ impl Agent {
         }
     }
 
-    /// Reports the successes that a sync has covered. They become failures if the disk has refused.
+    /// Reports the successes that a sync has covered. They become failures if the disk has refused a write since their start.
     pub(crate) fn results_synced(&mut self, turn: &mut Turn<'_, '_>, result: &Result<(), String>) {
+        if let Err(error) = result {
+            let commands = self.state.executors().flat_map(|executor| {
+                let tasks = executor.launched.keys();
+                let commands = tasks.filter(|task| runs_command(executor, task.as_str()));
+                commands.map(|task| ((executor.framework_id.clone(), task.clone()), error.clone()))
+            });
+            self.successes.spoiled = commands.collect();
+        }
         for mut held in std::mem::take(&mut self.successes.syncing) {
-            if let Err(error) = result {
+            let command = (held.framework_id.clone(), (&held.status.task_id).into());
+            if let Some(error) = self.successes.spoiled.remove(&command) {
+                Details::of_limit(Limit::AgentDisk).add_to(&mut held.status.labels);
                 held.status.set_state(TaskState::TaskFailed);
                 held.status.set_reason(Reason::ContainerLimitationDisk);
                 held.status.message = Some(format!(

@@ -149,7 +149,7 @@ impl Disk for Volumes {
         NoDisk.remove(path)
     }
 
-    fn sync(&self, _: PathBuf) -> Answer<()> {
+    fn sync(&self) -> Answer<()> {
         let disk = self.clone();
         Box::pin(async move {
             let began = disk.observer.now();

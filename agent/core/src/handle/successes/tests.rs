@@ -1,3 +1,4 @@
+use extensions::ends::{Limit, TaskEnd};
 use messages::v1::TaskState;
 use messages::v1::TaskState::{TaskFailed, TaskFinished};
 use model::ids::ContainerId;
@@ -72,13 +73,17 @@ fn failures_and_other_tasks_wait_for_no_sync() {
 }
 
 #[test]
-fn a_failed_sync_fails_the_command() {
-    let (mut world, _) = running(&["a"]);
-    world.update("a", "a", TaskFinished, uuid(1));
-    world.input(Input::ResultsSynced(Err("Input/output error".to_owned())));
-    let status = world.only_update().status;
-    assert_eq!(status.state(), TaskFailed);
-    assert!(status.message().ends_with("Input/output error"));
+fn a_failed_sync_fails_the_commands_that_were_running_and_blames_the_disk() {
+    let (mut world, _) = running(&["a", "b"]);
+    for (task, synced) in [("a", Err("Input/output error".to_owned())), ("b", Ok(()))] {
+        world.update(task, task, TaskFinished, uuid(1));
+        world.input(Input::ResultsSynced(synced));
+        let status = world.only_update().status;
+        assert_eq!(status.state(), TaskFailed);
+        assert!(status.message().ends_with("Input/output error"));
+        assert_eq!(TaskEnd::of(&status).details.limit, Some(Limit::AgentDisk));
+        world.take();
+    }
 }
 
 #[test]
