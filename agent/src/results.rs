@@ -88,10 +88,10 @@ impl Round {
             index.record(event, now);
         }
         let reviews = self.reviews.into_values();
-        let holdings = reviews.map(|(from, it)| (from, index.review(&it, now)));
+        let holdings = reviews.map(|(from, it)| (from, index.review(&it)));
         let holdings = holdings.collect();
         if self.expires {
-            index.expire(now);
+            index.expire(EXPIRY_INTERVAL);
         }
         index.write();
         // An incomplete answer would make tasks run twice. Without one, the scheduler asks again.

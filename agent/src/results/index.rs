@@ -19,11 +19,8 @@ use tracing::{error, warn};
 
 use super::files::ResultFiles;
 
-/// Time without a review after which a batch is released.
+/// Time without a review after which a batch is released. It begins anew with each start of the agent, so no clock shortens it.
 pub(super) const MAX_SILENCE: Duration = Duration::from_secs(30 * 24 * 3600);
-
-/// Minimum time between two lines with the time of a batch's review.
-const REVIEW_WRITE_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
 /// Maximum size of the lines that wait for room on the disk. Further lines about tasks are dropped.
 const MAX_UNWRITTEN_BYTES: usize = 16 << 20;
@@ -31,7 +28,7 @@ const MAX_UNWRITTEN_BYTES: usize = 16 << 20;
 /// A line of a batch's file.
 #[derive(Debug, Serialize, Deserialize)]
 enum Line {
-    /// The batch's scheduler, and the time of its last review or of the batch's first task.
+    /// The batch's scheduler, and the time of the line.
     Reviewed(String, Duration),
     Kept(SandboxId),
     Lost(SandboxId),
@@ -58,10 +55,8 @@ pub(crate) struct Index {
 #[derive(Debug, Default)]
 struct IndexedBatch {
     scheduler: String,
-    /// The time of the last review, since 1970.
-    reviewed: Duration,
-    /// The time in the last [`Line::Reviewed`].
-    written_review: Duration,
+    /// The time since the last review.
+    silence: Duration,
     is_collected: bool,
     sandbox_count: usize,
     lost: BTreeSet<ExecutorId>,
@@ -94,15 +89,15 @@ impl Index {
 
     /// Reads a batch, and returns its kept sandboxes. Returns `None` if the file has lost its scheduler's name.
     fn load(&mut self, id: BatchId) -> io::Result<Option<BTreeSet<SandboxId>>> {
-        let (mut review, mut kept, mut lost) = (None, BTreeSet::new(), BTreeSet::new());
+        let (mut scheduler, mut kept, mut lost) = (None, BTreeSet::new(), BTreeSet::new());
         let is_wanted = |launch: Option<u64>| launch.is_none();
         self.read(id, is_wanted, |_, line| match line {
-            Line::Reviewed(scheduler, time) => review = Some((scheduler, time)),
+            Line::Reviewed(name, _) => scheduler = Some(name),
             Line::Kept(sandbox) => drop(kept.insert(sandbox)),
             Line::Lost(sandbox) => drop(lost.insert(sandbox)),
             Line::Started(..) | Line::Ended(..) => {}
         })?;
-        let Some((scheduler, time)) = review else {
+        let Some(scheduler) = scheduler else {
             return Ok(None);
         };
         let is_gone = |it: &SandboxId| lost.contains(it) || self.files.is_missing(it);
@@ -110,8 +105,7 @@ impl Index {
         self.sandbox_count += kept.len();
         let batch = IndexedBatch {
             scheduler,
-            reviewed: time,
-            written_review: time,
+            silence: Duration::ZERO,
             is_collected: false,
             sandbox_count: kept.len(),
             agent_ids: kept.iter().map(|sandbox| sandbox.agent.clone()).collect(),
@@ -183,8 +177,6 @@ impl Index {
         let line = Line::Reviewed(scheduler.clone(), now);
         let batch = IndexedBatch {
             scheduler,
-            reviewed: now,
-            written_review: now,
             ..IndexedBatch::default()
         };
         self.batches.insert(id, batch);
@@ -192,19 +184,15 @@ impl Index {
     }
 
     /// Applies a review, and returns the scheduler's remaining batches.
-    pub(super) fn review(&mut self, review: &Review, now: Duration) -> Holdings {
-        let (mut holdings, mut released, mut stale) = (Holdings::default(), Vec::new(), Vec::new());
+    pub(super) fn review(&mut self, review: &Review) -> Holdings {
+        let (mut holdings, mut released) = (Holdings::default(), Vec::new());
         let all = self.batches.iter_mut();
         for (&id, batch) in all.filter(|(_, it)| it.scheduler == review.scheduler) {
             if review.released.contains(&id) {
                 released.push(id);
                 continue;
             }
-            batch.reviewed = now;
-            if now.abs_diff(batch.written_review) >= REVIEW_WRITE_INTERVAL {
-                batch.written_review = now;
-                stale.push(id);
-            }
+            batch.silence = Duration::ZERO;
             let is_collected = review.collected.contains(&id);
             if std::mem::replace(&mut batch.is_collected, is_collected) != is_collected {
                 let retention = if is_collected {
@@ -217,20 +205,20 @@ impl Index {
             holdings.batches.insert(id, batch.lost.clone());
             holdings.agent_ids.extend(batch.agent_ids.iter().cloned());
         }
-        for id in stale {
-            self.push(id, None, &Line::Reviewed(review.scheduler.clone(), now));
-        }
         for id in released {
             self.release(id);
         }
         holdings
     }
 
-    /// Releases the batches whose scheduler has been silent for too long.
-    pub(super) fn expire(&mut self, now: Duration) {
-        let all = self.batches.iter();
-        let expired = all.filter(|(_, it)| now.saturating_sub(it.reviewed) >= MAX_SILENCE);
-        for id in expired.map(|(id, _)| *id).collect::<Vec<_>>() {
+    /// Lets time pass, and releases the batches whose scheduler has been silent for too long.
+    pub(super) fn expire(&mut self, elapsed: Duration) {
+        let mut expired = Vec::new();
+        for (id, batch) in &mut self.batches {
+            batch.silence += elapsed;
+            expired.extend((batch.silence >= MAX_SILENCE).then_some(*id));
+        }
+        for id in expired {
             warn!(batch = %id, "releasing results: their scheduler has been silent for 30 days");
             self.release(id);
         }

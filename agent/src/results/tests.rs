@@ -96,7 +96,7 @@ fn a_restart_keeps_tasks_sandboxes_and_losses() {
     assert_eq!(stored[&BATCH], BTreeSet::from([sandbox("kept")]));
     assert_eq!(survey(&index, 0), [(1, true), (2, false)]);
     let lost = BTreeSet::from(["lost".into(), "vanished".into()]);
-    assert_eq!(index.review(&review("main"), NOW).batches[&BATCH], lost);
+    assert_eq!(index.review(&review("main")).batches[&BATCH], lost);
 }
 
 #[test]
@@ -173,31 +173,29 @@ fn only_its_own_scheduler_collects_and_releases_a_batch() {
         released: [BATCH].into(),
         ..review(scheduler)
     };
-    assert!(index.review(&releasing("other"), NOW).batches.is_empty());
+    assert!(index.review(&releasing("other")).batches.is_empty());
     assert!(index.take_changes().is_empty());
     let collecting = Review {
         collected: [BATCH].into(),
         ..review("main")
     };
-    index.review(&collecting, NOW);
+    index.review(&collecting);
     assert_eq!(index.take_changes()[&BATCH], Retention::Collected);
-    assert!(index.review(&releasing("main"), NOW).batches.is_empty());
+    assert!(index.review(&releasing("main")).batches.is_empty());
     assert_eq!(index.take_changes()[&BATCH], Retention::Released);
     record(&mut index, [ended(1)]);
     assert!(files.list().unwrap().is_empty());
 }
 
 #[test]
-fn a_batch_expires_30_days_after_its_last_review_despite_restarts() {
+fn a_batch_expires_after_30_days_in_which_the_agent_has_run_without_a_review() {
     let files = MemoryResultFiles::default();
     let mut index = open(&files);
     record(&mut index, [started(1)]);
-    let reviewed = NOW + MAX_SILENCE / 2;
-    index.review(&review("main"), reviewed);
-    index.write();
-    let mut index = open(&files);
-    index.expire(NOW + MAX_SILENCE);
+    index.expire(MAX_SILENCE / 2);
+    index.review(&review("main"));
+    index.expire(MAX_SILENCE / 2);
     assert!(index.take_changes().is_empty());
-    index.expire(reviewed + MAX_SILENCE);
+    index.expire(MAX_SILENCE / 2);
     assert_eq!(index.take_changes()[&BATCH], Retention::Released);
 }

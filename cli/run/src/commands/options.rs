@@ -63,8 +63,8 @@ pub(super) const FLAGS: &[Flag] = &[
     .default("false"),
     Flag::text(
         "keep",
-        "Time for which a detached batch and its results are kept after its end. By\n\
-         default 7d.",
+        "Time for which a detached batch and its results are kept after its end, or after\n\
+         the files of --collect were collected. By default 7d.",
     ),
     Flag::text(
         "max_outage",

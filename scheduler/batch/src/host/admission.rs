@@ -63,7 +63,7 @@ impl Host {
                 "'{name}' exists already. Give another --name, or first run `mesos remove {name}`"
             )));
         } else if self.batches.contains_key(id)
-            || self.tombstones.contains_key(id)
+            || self.retention.is_removed(*id)
             || self.unreadable.contains(id)
         {
             return Err(Refusal::Conflict("Another batch has this ID".to_owned()));
@@ -91,7 +91,7 @@ impl Host {
             ended: None,
             stop: None,
             is_collected: false,
-            has_strays: false,
+            expirable_since: None,
             image: ImageLookup::Pending,
         };
         let definition = Definition {

@@ -17,7 +17,7 @@ use model::{Quantities, Resources, Role};
 use runtime_core::Pid;
 
 use super::{AgentList, Effect, Host};
-use crate::api::{BatchId, DEFAULT_KEEP};
+use crate::api::BatchId;
 
 /// Interval at which the master is asked for its agents. Each agent adds a millisecond.
 const LIST_INTERVAL: Duration = Duration::from_secs(5);
@@ -48,8 +48,6 @@ pub(super) struct Agents {
     holdings: BTreeMap<SocketAddr, Holding>,
     /// The present IDs of agents that keep results from former IDs.
     successors: BTreeMap<String, String>,
-    /// The time from which agents are told to give up the results of unknown batches.
-    releases_from: Duration,
     next_review: Option<Duration>,
 }
 
@@ -99,14 +97,6 @@ impl Agent {
 }
 
 impl Agents {
-    /// Creates an empty list. After a restore, a later backup may still follow, which knows more batches.
-    pub(super) fn new(is_restored: bool, now: Duration) -> Self {
-        Self {
-            releases_from: if is_restored { now + DEFAULT_KEEP } else { now },
-            ..Self::default()
-        }
-    }
-
     fn all(&self) -> impl Iterator<Item = (&String, &Agent)> {
         self.listed.iter().flatten()
     }
@@ -294,9 +284,7 @@ impl Host {
 
     /// Sends a review to each agent whose time has come.
     fn send_reviews(&mut self, effects: &mut Vec<Effect>) {
-        let (now, releases) = (self.now, self.agents.releases_from <= self.now);
-        let is_removed =
-            |id: &BatchId| !self.batches.contains_key(id) && !self.unreadable.contains(id);
+        let now = self.now;
         let is_collected = |id: &BatchId| {
             self.batches
                 .get(id)
@@ -309,10 +297,8 @@ impl Host {
             let held = || holding.batches.iter().copied();
             let review = Review {
                 scheduler: self.config.name.clone(),
-                released: held().filter(|it| releases && is_removed(it)).collect(),
-                collected: held()
-                    .filter(|it| is_collected(it) || is_removed(it))
-                    .collect(),
+                released: held().filter(|id| self.retention.is_removed(*id)).collect(),
+                collected: held().filter(is_collected).collect(),
             };
             let interval = REVIEW_INTERVAL + Duration::from_millis(held().count() as u64);
             holding.reviews.ask_at(Some(now + interval));

@@ -13,6 +13,7 @@ use tracing::{info, warn};
 
 use super::queue::QueueEntry;
 use super::records::RANGE_COMMANDS;
+use super::retention::Retention;
 use super::{PoolKey, Usage};
 use crate::api::{BatchId, Stop};
 use crate::commands::{Commands, ImageLookup, Job};
@@ -36,8 +37,9 @@ pub(super) struct Header {
     /// Set while no further commands may start.
     pub(super) stop: Option<Stop>,
     pub(super) is_collected: bool,
-    /// Whether it has given up a task that may still run.
-    pub(super) has_strays: bool,
+    /// The leader time from which `keep` counts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) expirable_since: Option<Timestamp>,
     #[serde(default, skip_serializing_if = "ImageLookup::is_pending")]
     pub(super) image: ImageLookup,
 }
@@ -70,6 +72,8 @@ pub(super) struct Batch {
     pub(super) queued: Option<QueueEntry>,
     /// The CPUs of its tasks that this queue has counted for its owner, in thousandths.
     pub(super) charged_millicpus: u64,
+    /// The host's time at which it is removed.
+    pub(super) expiry: Option<Duration>,
     /// Its entry in the host's `wakes`.
     pub(super) wake: Option<Duration>,
     pub(super) stored_header: Option<Header>,
@@ -159,6 +163,7 @@ impl Batch {
             results: Results::default(),
             queued: None,
             charged_millicpus: 0,
+            expiry: None,
             wake: None,
             stored_header: None,
             unstored_ranges: BTreeSet::new(),
@@ -213,15 +218,23 @@ impl Batch {
         self.commands.wanted_count(&self.tasks)
     }
 
-    pub(super) fn expiry(&self) -> Option<Duration> {
-        Some(Duration::from_millis(self.header.ended?.0) + self.header.keep)
+    /// Lets `keep` count from its end, or from the collection of the files that its user has named.
+    pub(super) fn update_expiry(&mut self, retention: &Retention, now: Duration) {
+        let has_files = !self.commands.settings().collect.is_empty()
+            && self.results.by_agent.values().any(|count| *count > 0);
+        let header = &mut self.header;
+        let is_expirable = header.ended.is_some() && (header.is_collected || !has_files);
+        let since = (header.expirable_since).unwrap_or_else(|| retention.leader_time(now).into());
+        header.expirable_since = is_expirable.then_some(since);
+        self.expiry =
+            is_expirable.then(|| retention.host_time(Duration::from_millis(since.0) + header.keep));
     }
 
     pub(super) fn next_wake(&self) -> Option<Duration> {
         let times = [
             self.commands.deadline(&self.tasks),
             self.tasks.next_loss(self.header.unreachable_timeout),
-            self.expiry(),
+            self.expiry,
         ];
         times.into_iter().flatten().min()
     }
@@ -301,7 +314,6 @@ impl Batch {
             self.to_kill.push(self.ids(&id, &rival));
             self.tasks.remove(&id);
             self.cancelled.remove(&index);
-            self.header.has_strays = true;
         }
         if self
             .commands
@@ -362,7 +374,6 @@ impl Batch {
             );
             let end = Ended::given_up(&task.host);
             self.end(&task, &end, &Circumstances::unknown(&end), now);
-            self.header.has_strays = true;
         }
         self.commands.advance(&self.tasks, now);
         for index in self.commands.take_results() {

@@ -12,6 +12,7 @@
 //! | `updates.rs`, `deferred.rs` | the ends of tasks, and tasks that the state doesn't know |
 //! | `agents.rs` | the list of agents, and the results that they keep |
 //! | `recovery.rs` | a new leader's survey of what has run |
+//! | `retention.rs` | the time that counts for expiry, and the removed batches |
 
 mod admission;
 mod agents;
@@ -24,6 +25,7 @@ mod queue;
 mod records;
 mod recovery;
 mod requests;
+mod retention;
 mod room;
 mod status;
 #[cfg(test)]
@@ -49,22 +51,17 @@ pub use self::interface::*;
 use self::pool::Pool;
 pub use self::records::unfinished_batches;
 use self::recovery::Recovery;
+use self::retention::Retention;
 use crate::api::BatchId;
 
 /// Maximum time for which the end of a task waits for the next launch, so that one write stores both.
 const STORE_DELAY: Duration = Duration::from_millis(25);
 
-/// Time for which the tasks of a removed batch are killed if they turn up.
-const TOMBSTONE_LIFETIME: Duration = Duration::from_secs(30 * 24 * 3600);
-
-/// Maximum number of such batches. The oldest are forgotten.
-const MAX_TOMBSTONES: usize = 5_000;
-
 /// All detached batches of a scheduler.
 #[derive(Debug)]
 pub struct Host {
     config: Config,
-    /// The time since 1970 at which the monotonic clock was zero. So a step of the wall clock expires nothing.
+    /// The time since 1970 at which the monotonic clock was zero. So a step of the wall clock ends no timeout.
     origin: Duration,
     /// The time of the latest input, since 1970.
     now: Duration,
@@ -75,8 +72,7 @@ pub struct Host {
     names: BTreeMap<String, BTreeMap<Name, BatchId>>,
     /// The batches whose records are damaged. Their results stay.
     unreadable: BTreeSet<BatchId>,
-    /// The removed batches that may still have tasks, with the times of their removals.
-    tombstones: BTreeMap<BatchId, Duration>,
+    retention: Retention,
     pools: BTreeMap<PoolKey, Pool>,
     agents: Agents,
     /// `None` while a new leader waits for the first table.
@@ -121,12 +117,12 @@ impl Host {
             created: Timestamp::default(),
             batches: BTreeMap::new(),
             names: BTreeMap::new(),
+            retention: Retention::new(&stored, now),
             unreadable: stored.unreadable,
-            tombstones: stored.tombstones,
             pools: (stored.frameworks.into_iter())
                 .map(|(key, id)| (key, Pool::new(Some(id), now)))
                 .collect(),
-            agents: Agents::new(is_restored, now),
+            agents: Agents::default(),
             teams: None,
             recovery: Recovery::new(&stored.batches, is_restored),
             touched: BTreeSet::new(),
@@ -176,6 +172,7 @@ impl Host {
             self.deferred.next().filter(|_| !self.recovery.is_active()),
             self.unstored.due,
             self.next_visit(),
+            self.retention.next_tick(),
             (!self.touched.is_empty()).then_some(self.now),
         ];
         let pools = self.pools.values().map(Pool::next_tick);
@@ -233,6 +230,11 @@ impl Host {
         }
         self.settle_batches();
         self.tend_pools(effects);
+        let (count, has_batches) = (self.unstored.writes.len(), !self.batches.is_empty());
+        (self.retention).tick(has_batches, self.now, &mut self.unstored.writes);
+        if self.unstored.writes.len() > count {
+            self.unstored.store_by(self.now);
+        }
     }
 
     /// Changes a batch, which is then settled and stored.
@@ -255,7 +257,8 @@ impl Host {
             return;
         };
         batch.advance(now);
-        if batch.expiry().is_some_and(|it| it <= now) {
+        batch.update_expiry(&self.retention, now);
+        if batch.expiry.is_some_and(|expiry| expiry <= now) {
             info!(name = %batch.header.name, "a batch has expired");
             return self.remove(id);
         }
@@ -308,26 +311,8 @@ impl Host {
         }
         self.has_new_uploads |= batch.commands.settings().upload.is_some();
         records::add_removal(&batch, &mut self.unstored.writes);
-        if !batch.tasks.is_empty() || batch.header.has_strays {
-            self.add_tombstone(id);
-        }
+        (self.retention).record_removal(id, self.now, &mut self.unstored.writes);
         self.unstored.store_by(self.now);
-    }
-
-    fn add_tombstone(&mut self, id: BatchId) {
-        let (now, writes) = (self.now, &mut self.unstored.writes);
-        let oldest = self
-            .tombstones
-            .values()
-            .min()
-            .copied()
-            .filter(|_| self.tombstones.len() >= MAX_TOMBSTONES);
-        let expired = (self.tombstones).extract_if(.., |_, time| {
-            *time + TOMBSTONE_LIFETIME < now || Some(*time) == oldest
-        });
-        writes.extend(expired.map(|(id, _)| records::tombstone(id, None)));
-        writes.push(records::tombstone(id, Some(now)));
-        self.tombstones.insert(id, now);
     }
 }
 

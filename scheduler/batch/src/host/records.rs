@@ -8,7 +8,8 @@
 //! | `batch-env/ID` | its variables, which are stored as secrets are |
 //! | `batch-upload/ID` | the upload with its files, for backups |
 //! | `batch-framework/KIND/ROLE` | the ID of a pool's framework. The kind is `confined` or `open` |
-//! | `batch-removed/ID` | the time at which a batch was removed that may still have tasks |
+//! | `batch-removed/ID` | the leader time at which a batch was removed |
+//! | `batch-leader-time` | the time that counts for expiry |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
@@ -28,14 +29,15 @@ use crate::api::BatchId;
 use crate::batch_log::LastRun;
 use crate::commands::{Job, StoredResult};
 
-/// Version of a batch's records.
-const FORMAT: u32 = 1;
+/// Version of a batch's records. Format 2 has added the leader time, and a tombstone for each removal.
+const FORMAT: u32 = 2;
 
 /// Number of commands in one record.
 pub(super) const RANGE_COMMANDS: usize = 32;
 
 const FRAMEWORK_PREFIX: &str = "batch-framework/";
 const TOMBSTONE_PREFIX: &str = "batch-removed/";
+const LEADER_TIME_KEY: &str = "batch-leader-time";
 
 /// All that the records have.
 #[derive(Default)]
@@ -43,6 +45,7 @@ pub(super) struct Stored {
     pub(super) batches: Vec<Batch>,
     pub(super) unreadable: BTreeSet<BatchId>,
     pub(super) tombstones: BTreeMap<BatchId, Duration>,
+    pub(super) leader_time: Option<Duration>,
     pub(super) frameworks: BTreeMap<PoolKey, FrameworkId>,
 }
 
@@ -159,6 +162,11 @@ pub(super) fn tombstone(id: BatchId, time: Option<Duration>) -> Write {
     )
 }
 
+pub(super) fn leader_time(time: Option<Duration>) -> Write {
+    let time = time.map(Timestamp::from);
+    write(LEADER_TIME_KEY.to_owned(), time.as_ref())
+}
+
 pub(super) fn framework(pool: &PoolKey, id: Option<&FrameworkId>) -> Write {
     let kind = if pool.is_confined { "confined" } else { "open" };
     write(format!("{FRAMEWORK_PREFIX}{kind}/{}", pool.role), id)
@@ -242,12 +250,9 @@ pub(super) fn load(records: &Records, now: Duration) -> Stored {
             }
         }
     }
-    let tombstone = |(id, time): (&str, &[u8])| {
-        Some((
-            id.parse().ok()?,
-            Duration::from_millis(serde_json::from_slice(time).ok()?),
-        ))
-    };
+    let time = |json: &[u8]| serde_json::from_slice(json).ok().map(Duration::from_millis);
+    stored.leader_time = records.get(LEADER_TIME_KEY).and_then(|json| time(json));
+    let tombstone = |(id, json): (&str, &[u8])| Some((id.parse().ok()?, time(json)?));
     stored.tombstones = below(records, TOMBSTONE_PREFIX)
         .filter_map(tombstone)
         .collect();

@@ -51,7 +51,7 @@ impl Host {
             preemptions: batch.commands.preemptions().cloned(),
             created: header.created,
             ended: header.ended,
-            expires: batch.expiry().map(Timestamp::from),
+            expires: batch.expiry.map(Timestamp::from),
             collect: settings.collect.clone(),
             workdir: settings.workdir.clone(),
             is_collected: header.is_collected,

@@ -35,9 +35,8 @@ impl Host {
             || (state != TaskState::TaskUnknown && self.adopt(key, &status, None, effects));
         if let Some(pool) = self.pools.get_mut(key) {
             let batch = TaskName::parse(&id).map(|it| it.batch);
-            let is_ours = batch.is_some_and(|it| {
-                self.batches.contains_key(&it) || self.tombstones.contains_key(&it)
-            });
+            let is_ours = batch
+                .is_some_and(|it| self.batches.contains_key(&it) || self.retention.is_removed(it));
             if has_ended || (state == TaskState::TaskUnreachable && !is_known) {
                 pool.forget_kill(&id);
             } else if let Some(agent) = status.agent_id.as_ref().filter(|_| is_ours && !is_known) {

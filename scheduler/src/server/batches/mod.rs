@@ -13,7 +13,8 @@ use extensions::results::{self, Found, Holdings};
 use runtime::{Actor, Context, Declaration, Pid, Placement, Timer};
 use scheduler_api::BatchCall;
 use scheduler_batch::host::{
-    Answer, Call, Config, Effect, FrameworkEvent, Host, Input, PoolKey, Refusal, Request,
+    Answer, BatchRequest, Call, Config, Effect, FrameworkEvent, Host, Input, PoolKey, Refusal,
+    Request,
 };
 use scheduler_core::records::{Records, Write};
 use tokio::sync::oneshot;
@@ -104,10 +105,14 @@ impl Batches {
         }
         self.requests += 1;
         self.replies.insert(self.requests, call.reply);
-        self.feed(
-            Input::Request(self.requests, call.request, call.rights),
-            context,
-        );
+        let is_retry = matches!(call.request, Request::Batch(_, BatchRequest::Retry { .. }));
+        let request = Input::Request(self.requests, call.request, call.rights);
+        if is_retry {
+            // The results of an agent that was removed a moment ago must count as lost.
+            self.list_agents(Duration::ZERO, Some(request), context);
+        } else {
+            self.feed(request, context);
+        }
     }
 
     fn pool_event(&mut self, from: &Pid, event: PoolEvent, context: &mut Context<'_, Self>) {
@@ -152,7 +157,8 @@ impl Batches {
         }
     }
 
-    fn list_agents(&self, max_age: Duration, context: &mut Context<'_, Self>) {
+    /// Passes the master's list of agents to the core, and then the input `next`.
+    fn list_agents(&self, max_age: Duration, next: Option<Input>, context: &mut Context<'_, Self>) {
         let cluster = Cluster::on(
             context.node().clone(),
             &self.master,
@@ -163,6 +169,9 @@ impl Batches {
         context.run(list, |batches, list, context| {
             let list = list.inspect_err(|error| debug!(%error, "can't list the agents"));
             batches.feed(Input::Agents(list.ok()), context);
+            if let Some(next) = next {
+                batches.feed(next, context);
+            }
         });
     }
 
@@ -268,7 +277,7 @@ impl BatchActor for Batches {
                 _ = self.replies.remove(&number).map(|it| it.send(answer))
             }
             Effect::Call(pool, call) => self.call(pool, call, context),
-            Effect::ListAgents { max_age } => self.list_agents(max_age, context),
+            Effect::ListAgents { max_age } => self.list_agents(max_age, None, context),
             Effect::Review(agent, review) => context.send(&Pid::new(results::ACTOR, agent), review),
             Effect::Survey(agent, survey) => context.send(&Pid::new(results::ACTOR, agent), survey),
         }

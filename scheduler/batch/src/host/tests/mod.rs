@@ -1,6 +1,7 @@
 //! Detached batches on a cluster that the test plays. The simulator has the faults.
 
 mod restores;
+mod retention;
 
 use std::net::SocketAddr;
 
@@ -406,12 +407,35 @@ fn agents_keep_results_until_the_batch_expires_and_nothing_of_it_stays() {
     assert_eq!(site.review(&[]).collected.len(), 1);
     site.wait(DEFAULT_KEEP);
     assert_eq!(site.review(&[]).released.len(), 1);
-    site.wait(Duration::from_secs(60));
+    site.wait(super::retention::TOMBSTONE_LIFETIME);
     assert!(
         site.records.is_empty() && site.host.pools.is_empty(),
         "{:?}",
         site.records.keys()
     );
+}
+
+#[test]
+fn a_fault_of_the_disk_costs_no_attempt_but_an_eviction_does() {
+    use extensions::ends::{Details, ExecutorFate, Limit};
+    for (executor, failed) in [(None, 0), (Some(ExecutorFate::Gone), 1)] {
+        let mut site = Site::with(&[(1, 1)]);
+        let mut status = TaskStatus {
+            state: TaskState::TaskFailed.into(),
+            reason: Some(Reason::ContainerLimitationDisk.into()),
+            source: executor.map(|_| Source::Agent.into()),
+            ..TaskStatus::default()
+        };
+        let details = Details::of_limit(Limit::AgentDisk);
+        Details {
+            executor,
+            ..details
+        }
+        .add_to(&mut status.labels);
+        let tasks = site.offer(1);
+        site.update(&tasks, status);
+        assert_eq!(site.status(0).counts.failed, failed);
+    }
 }
 
 #[test]
