@@ -99,10 +99,7 @@ impl CheckpointError {
                  it from a backup. To start without them, remove the folder: the data of a volume \
                  stays, and is back when you create one with the same role and ID."
             }
-            _ if self.is_damaged() => {
-                "To kill this agent's tasks and go on as a new agent, run the same command once \
-                 with --recover=cleanup."
-            }
+            _ if self.is_damaged() => agent_core::CLEANUP_ADVICE,
             _ => "Check the file's owner and its disk, and start the agent again.",
         }
     }

@@ -124,6 +124,8 @@ pub fn recommended(machine: &Machine) -> Vec<File> {
                 ("machine_name", machine.name.as_deref().unwrap_or("auto")),
                 ("master", &master),
                 ("network_probe_port", &probe::PORT.to_string()),
+                // An agent that can't start must not end its tasks before somebody has looked.
+                ("recovery_timeout", "2weeks"),
                 ("work_dir", WORK_DIR),
             ],
         );

@@ -12,6 +12,11 @@ use crate::checkpoint::{AgentRecord, HostRecord, Key, Record, Records};
 use crate::config::{Config, ContainerSetting, ReconfigurationPolicy};
 use crate::paths;
 
+/// The last resort for an agent that can't recover.
+pub const CLEANUP_ADVICE: &str = "To kill this agent's tasks and go on as a new agent, run it once with --recover=cleanup. \
+    With the package's unit, that is `systemctl stop mesos-agent && mesos-init-wrapper agent --recover=cleanup && \
+    systemctl start mesos-agent`";
+
 /// The configuration has changed in a way that the agent's tasks, reservations or volumes don't allow.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{subject}:\n  {}\n{advice}", conflicts.join("\n  "))]
@@ -27,9 +32,7 @@ impl IncompatibleError {
         Self {
             subject: "Incompatible agent info detected: this agent has tasks, and these settings have changed",
             conflicts,
-            advice: "Restore them and start the agent again. Or give up its tasks: run the same command \
-                     once with --recover=cleanup, and then start it as a new agent."
-                .to_owned(),
+            advice: format!("Restore them and start the agent again. {CLEANUP_ADVICE}"),
         }
     }
 

@@ -45,7 +45,7 @@ mod visibility;
 
 pub use agent::{Agent, Snapshot};
 pub use command_executor::PROGRAM as COMMAND_EXECUTOR_PROGRAM;
-pub use compatibility::IncompatibleError;
+pub use compatibility::{CLEANUP_ADVICE, IncompatibleError};
 pub use config::{
     Config, ContainerSetting, DockerConfig, DomainSocket, LoginTimeout, Oversubscription,
     ReconfigurationPolicy,
