@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
+use client::reachability::until_unreachable;
 use messages::v1::MasterInfo;
 use runtime::metrics::{Gauge, Metrics};
 use runtime::{Context, Timer};
@@ -92,6 +93,8 @@ impl Master {
         context.run(refused, |master, error, context| {
             master.exit(format!("can't stand for election: {error}"), context);
         });
+        let unreachable = until_unreachable(&self.info, &election.detector, context);
+        context.run(unreachable, Self::exit);
         self.watch_masters(None, context);
     }
 

@@ -13,6 +13,7 @@ pub mod http_client;
 pub mod local_cluster;
 pub mod login;
 pub mod probe;
+pub mod reachability;
 pub mod scheduler;
 pub mod settings;
 pub mod teams;

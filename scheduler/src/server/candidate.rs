@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use client::reachability::until_unreachable;
 use messages::v1::MasterInfo;
 use model::release::RELEASE;
 use runtime::http::{Access, Help, Published, Request, Responder, Response};
@@ -411,9 +412,11 @@ impl Actor for Candidate {
             super::uploads::route(backend, context.node().clone()),
             context,
         );
-        let Some(candidacy) = self.candidacy() else {
+        let Some((candidacy, detector)) = self.election.clone() else {
             return self.take_over(context);
         };
+        let unreachable = until_unreachable(&self.own, &detector, context);
+        context.run(unreachable, |candidate, reason, _| candidate.fail(reason));
         context.run(
             async move { candidacy.hold().await },
             |candidate, error, _| {

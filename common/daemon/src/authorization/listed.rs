@@ -6,7 +6,7 @@ use model::acls::Action;
 #[rustfmt::skip]
 const FOR_ALL_LOGINS: &[&str] = &[
     // Several daemons have these. The empty path is the front page, and a path without an endpoint.
-    "", "/api/v1", "/assets", "/files/browse", "/files/download", "/files/read", "/health", "/help", "/state", "/version",
+    "", "/api/v1", "/assets", "/files/browse", "/files/download", "/files/read", "/health", "/help", "/knock", "/state", "/version",
     "/executor-actors", "/files/output",
     // The master.
     "/agent", "/api/v1/scheduler", "/create-volumes", "/destroy-volumes", "/election", "/explain", "/framework",
