@@ -20,6 +20,7 @@ use std::fmt::Write as _;
 
 use clap::Args;
 use client::cluster::{Cluster, ClusterError};
+use client::http_client::Client;
 use client::settings;
 use serde::Serialize;
 
@@ -66,7 +67,7 @@ impl Doctor {
     pub(crate) async fn run(&self, cluster: &Cluster, locator: &str) -> Result<(), Box<dyn Error>> {
         let (facts, views) = tokio::join!(Facts::gather(cluster, locator), Views::ask());
         let error = match facts {
-            Ok(facts) => return self.conclude(&findings(facts, &views).await),
+            Ok(facts) => return self.conclude(&findings(facts, &views, &cluster.client()).await),
             Err(
                 error @ (ClusterError::Unauthenticated | ClusterError::Refused { status: 403, .. }),
             ) => return Err(error.into()),
@@ -77,10 +78,11 @@ impl Doctor {
         } else if let Some(finding) = own_machine::wrong_clock().await {
             return self.conclude(&[finding]);
         }
+        let client = cluster.client();
         let (ensemble, disks, mut outages) = tokio::join!(
             zookeeper::ask_locator(locator),
             full_disks::ask(cluster),
-            contact::examine(suspects::without_master(&views, locator))
+            contact::examine(suspects::without_master(&views, locator), &client)
         );
         // Where no daemon accepts a connection, an address that the user has typed may just be wrong. The error says so.
         outages.retain(|it| cluster.is_from_init() || it.is_frozen());
@@ -124,11 +126,11 @@ impl Doctor {
 }
 
 /// Runs the checks for which the user's login suffices. The causes of outages come first.
-async fn findings(mut facts: Facts, views: &Views) -> Vec<Finding> {
+async fn findings(mut facts: Facts, views: &Views, client: &Client) -> Vec<Finding> {
     if views.are_refused() {
         return checks::for_member(&facts);
     }
-    let outages = contact::examine(suspects::of(&facts, views)).await;
+    let outages = contact::examine(suspects::of(&facts, views), client).await;
     facts.distrust(&outages);
     let mut findings = outages::findings(&outages);
     if findings.is_empty() {

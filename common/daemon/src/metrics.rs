@@ -18,7 +18,7 @@ const DESCRIPTIONS: &[Description] = &[
     Description::gauge(
         "daemon/{file}_damaged",
         "daemon_file_damaged",
-        "1 while a changed file of settings can't be used.",
+        "1 while a changed file of settings, or the copy of the state in ZooKeeper, can't be used.",
     ),
 ];
 

@@ -10,6 +10,7 @@ use daemon::text_file;
 use flate2::bufread::GzDecoder;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use thiserror::Error;
 
 use crate::log::MAX_LOG_BYTES;
 use crate::zookeeper::Nodes;
@@ -17,6 +18,15 @@ use crate::{Contents, LogError, RedbLog, Stamp, Subject};
 
 /// The first bytes of a gzip file.
 const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
+
+/// The reason why an export can't be parsed.
+#[derive(Debug, Error)]
+pub(crate) enum ParseError {
+    #[error("{0}")]
+    Damaged(String),
+    #[error(transparent)]
+    Newer(#[from] daemon::release::NewerFormat),
+}
 
 /// Reads the log of the daemons with `--zk=url`. Returns `None` if there is none. `now` is the time in
 /// seconds since 1970.
@@ -66,7 +76,7 @@ pub fn from_path<C: Contents>(path: &Path, now: u64) -> Result<C, LogError> {
 }
 
 /// Parses an export, or some of its fields. It may be compressed with gzip.
-pub(crate) fn parse<T: DeserializeOwned>(bytes: &[u8], subject: &Subject) -> Result<T, String> {
+pub(crate) fn parse<T: DeserializeOwned>(bytes: &[u8], subject: &Subject) -> Result<T, ParseError> {
     #[derive(Deserialize)]
     struct Format {
         format: u32,
@@ -77,15 +87,18 @@ pub(crate) fn parse<T: DeserializeOwned>(bytes: &[u8], subject: &Subject) -> Res
         let read = GzDecoder::new(bytes)
             .take(MAX_LOG_BYTES)
             .read_to_end(&mut plain);
-        read.map_err(|error| format!("it is damaged: {error}"))?;
+        read.map_err(|error| ParseError::Damaged(format!("it is damaged: {error}")))?;
         text = Cow::Owned(plain);
     }
     let text = text_file::decode(&text);
     let Subject { name, daemon, .. } = subject;
-    let foreign =
-        |error| format!("it is damaged, or not an export of a {daemon}'s {name}: {error}");
+    let foreign = |error| {
+        ParseError::Damaged(format!(
+            "it is damaged, or not an export of a {daemon}'s {name}: {error}"
+        ))
+    };
     let Format { format } = serde_json::from_str(&text).map_err(foreign)?;
-    daemon::release::check_format(format, subject.export_format).map_err(|it| it.to_string())?;
+    daemon::release::check_format(format, subject.export_format)?;
     serde_json::from_str(&text).map_err(foreign)
 }
 
@@ -118,7 +131,7 @@ mod tests {
         let text = format!("\u{feff}{}\r\n", serde_json::to_string(&notes).unwrap());
         let utf16 = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
         for bytes in [text.as_bytes(), &utf16] {
-            assert_eq!(parse::<Notes>(bytes, Notes::SUBJECT).as_ref(), Ok(&notes));
+            assert_eq!(parse::<Notes>(bytes, Notes::SUBJECT).unwrap(), notes);
         }
     }
 

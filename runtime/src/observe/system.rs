@@ -3,9 +3,10 @@
 use std::fs;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::machine::sync::lock;
+use rustix::fs::{Mode, OFlags};
 use serde::Serialize;
 
 use crate::actors::node::Node;
@@ -69,24 +70,49 @@ pub fn publish(metrics: &Metrics) {
     }
 }
 
-/// Publishes the size and the free space of the file system that contains `folder`. They are
-/// measured in the background, because a file system can hang.
+/// The measurements of a disk.
+#[derive(Default)]
+struct DiskState {
+    sizes: Vec<(String, f64)>,
+    /// The start of the measurement in progress.
+    started: Option<Instant>,
+}
+
+/// Publishes the size and the free space of the file system that contains `folder`, and whether it hangs. They are
+/// measured in the background.
 pub fn publish_disk(node: &Node, folder: &Path) {
     if !node.world().has_threads() {
         return;
     }
-    let latest = Arc::new(Mutex::new(Vec::new()));
-    let (weak, folder) = (Arc::downgrade(&latest), folder.to_owned());
-    node.metrics().pull_many(move || lock(&latest).clone());
-    tokio::spawn(async move {
-        while let Some(latest) = weak.upgrade() {
-            let folder = folder.clone();
-            let _ = tokio::task::spawn_blocking(move || {
-                let measured = measure_disk(&folder);
-                *lock(&latest) = measured;
-            })
-            .await;
-            tokio::time::sleep(DISK_INTERVAL).await;
+    let state = Arc::new(Mutex::new(DiskState::default()));
+    let (weak, folder) = (Arc::downgrade(&state), folder.to_owned());
+    node.metrics().pull_many(move || {
+        let state = lock(&state);
+        let wait = state
+            .started
+            .map_or(0.0, |started| started.elapsed().as_secs_f64());
+        [
+            state.sizes.clone(),
+            vec![("system/disk_wait_secs".to_owned(), wait)],
+        ]
+        .concat()
+    });
+    // A thread of its own, since the process must be able to exit while it hangs.
+    std::thread::spawn(move || {
+        let flags = OFlags::TMPFILE | OFlags::WRONLY | OFlags::DSYNC | OFlags::CLOEXEC;
+        let mut probe = None;
+        while let Some(state) = weak.upgrade() {
+            lock(&state).started = Some(Instant::now());
+            let sizes = measure_disk(&folder);
+            lock(&state).sizes = sizes;
+            probe = probe.or_else(|| rustix::fs::open(&folder, flags, Mode::empty()).ok());
+            if let Some(probe) = &probe {
+                // An error is an answer, too.
+                let _ = rustix::io::pwrite(probe, b"0", 0);
+            }
+            lock(&state).started = None;
+            drop(state);
+            std::thread::sleep(DISK_INTERVAL);
         }
     });
 }

@@ -8,6 +8,7 @@ use client::http_client::{Client, Endpoint};
 use client::{gateway, settings};
 use futures_util::future::join_all;
 use http::Method;
+use membership::services::Service;
 use runtime::tls::Tls;
 use runtime::{Node, World};
 use setup::protocol;
@@ -30,9 +31,12 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 const WITNESS_PORTS: [u16; 3] = [settings::MASTER_PORT, protocol::AGENT_PORT, protocol::PORT];
 
 /// Finds the cause for each suspect that has one. Behind a gateway, no port can be probed.
-pub(super) async fn examine(suspects: Vec<Suspect>) -> Vec<Outage> {
+pub(super) async fn examine(suspects: Vec<Suspect>, client: &Client) -> Vec<Outage> {
     let count = gateway::selected().map_or(MAX_PROBED, |_| 0);
-    let probes = suspects.iter().take(count).map(gather);
+    let probes = suspects
+        .iter()
+        .take(count)
+        .map(|suspect| gather(suspect, client));
     let mut evidence = join_all(probes).await.into_iter();
     suspects
         .into_iter()
@@ -41,7 +45,7 @@ pub(super) async fn examine(suspects: Vec<Suspect>) -> Vec<Outage> {
 }
 
 /// Returns `None` if the suspect's host name doesn't resolve here.
-async fn gather(suspect: &Suspect) -> Option<Evidence> {
+async fn gather(suspect: &Suspect, client: &Client) -> Option<Evidence> {
     timeout(PROBE_TIMEOUT, lookup_host(&suspect.address))
         .await
         .ok()?
@@ -52,8 +56,16 @@ async fn gather(suspect: &Suspect) -> Option<Evidence> {
         request(&suspect.address),
         join_all(others.iter().map(|it| connect(it)))
     );
+    let mut metrics = None;
+    if matches!(contact, Contact::Responds(_))
+        && matches!(suspect.service, Service::Agent | Service::Master)
+    {
+        let answer = timeout(PROBE_TIMEOUT, probe::ask(client.clone(), &suspect.address)).await;
+        metrics = answer.ok().and_then(|answer| answer.ok()?.metrics);
+    }
     Some(Evidence {
         contact,
+        has_hung_disk: metrics.is_some_and(|metrics| metrics.has_hung_disk()),
         is_machine_up: others.iter().any(|it| *it != Err(Contact::Silent)),
     })
 }

@@ -15,6 +15,10 @@ use crate::output::some_of;
 /// Difference between two clocks from which it counts as the cause of an outage. Certificates are backdated by as much.
 pub(super) const MAX_CLOCK_OFFSET_SECS: f64 = 3600.0;
 
+pub(super) const HUNG_DISK: &str = "The disk of the work directory hangs";
+pub(super) const HUNG_DISK_ADVICE: &str =
+    "Read `dmesg` there, and check the disk or its server. The daemons go on when it answers.";
+
 /// The reaction of a port to a connection and a request.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Contact {
@@ -33,6 +37,8 @@ pub(super) struct Evidence {
     pub(super) contact: Contact,
     /// Whether another port of its machine has accepted or refused a connection.
     pub(super) is_machine_up: bool,
+    /// Whether its daemon says so.
+    pub(super) has_hung_disk: bool,
 }
 
 /// The cause of an outage, those that affect a whole machine first.
@@ -40,6 +46,7 @@ pub(super) struct Evidence {
 enum Cause {
     MachineAway,
     WrongClock,
+    HungDisk,
     CutOff,
     Firewall,
     Stopped,
@@ -73,6 +80,7 @@ impl Outage {
                 remark = Some(format!("{} {direction} this machine's", ago(offset.abs())));
                 Cause::WrongClock
             }
+            _ if evidence.is_some_and(|evidence| evidence.has_hung_disk) => Cause::HungDisk,
             (Some(Contact::Responds(_)), LostAgent(_) | LostServer | NotServing) => Cause::CutOff,
             (Some(Contact::Mute), _) => Cause::Frozen,
             (Some(Contact::Refused), NoResponseOnlyHere(_)) => Cause::Firewall,
@@ -96,7 +104,7 @@ impl Outage {
 
     /// Returns whether the cause affects all daemons of its machine, so that their view of the others can't be trusted.
     pub(super) fn is_of_machine(&self) -> bool {
-        self.cause <= Cause::WrongClock || self.suspect.symptom == Symptom::LostServer
+        self.cause <= Cause::HungDisk || self.suspect.symptom == Symptom::LostServer
     }
 
     pub(super) fn is_frozen(&self) -> bool {
@@ -160,6 +168,7 @@ impl Outage {
             Cause::WrongClock => "Correct the wrong clock, and run chrony or systemd-timesyncd \
                  everywhere. The daemons recover by themselves."
                 .to_owned(),
+            Cause::HungDisk => HUNG_DISK_ADVICE.to_owned(),
             Cause::CutOff => format!(
                 "Unless it has just started, look for a firewall or a broken network between it and the servers: see \
                  docs/operate/firewalls.md. `journalctl -u {unit}` there names what it can't reach."
@@ -190,6 +199,7 @@ impl Cause {
                 "The machine is off, or all its ports are blocked, which can't be told apart from here"
             }
             Self::WrongClock => "The clock is far off, which makes certificates fail",
+            Self::HungDisk => HUNG_DISK,
             Self::CutOff => "Cut off from the servers, although it responds here",
             Self::Firewall => {
                 "A firewall probably blocks the port, since the machine answers on others"
@@ -264,6 +274,7 @@ mod tests {
             evidence.map(|(contact, is_machine_up)| Evidence {
                 contact,
                 is_machine_up,
+                has_hung_disk: false,
             }),
         )
     }

@@ -51,6 +51,8 @@ pub(super) struct Metrics {
     pub(super) credentials_damaged: Option<f64>,
     #[serde(rename = "daemon/whitelist_damaged")]
     pub(super) whitelist_damaged: Option<f64>,
+    #[serde(rename = "daemon/copy_damaged")]
+    pub(super) copy_damaged: Option<f64>,
     #[serde(rename = "runtime/tls_certificate_days_left")]
     pub(super) certificate_days: Option<f64>,
     #[serde(rename = "runtime/tls_files_unusable")]
@@ -59,6 +61,8 @@ pub(super) struct Metrics {
     pub(super) disk_bytes: Option<f64>,
     #[serde(rename = "system/disk_free_bytes")]
     pub(super) disk_free_bytes: Option<f64>,
+    #[serde(rename = "system/disk_wait_secs")]
+    pub(super) disk_wait_secs: Option<f64>,
     #[serde(rename = "slave/executor_directory_max_allowed_age_secs")]
     pub(super) sandbox_max_age: Option<f64>,
     #[serde(rename = "slave/disk_pressure")]
@@ -78,6 +82,12 @@ pub(super) struct Metrics {
 }
 
 impl Metrics {
+    pub(super) fn has_hung_disk(&self) -> bool {
+        /// A busy disk answers sooner.
+        const MAX_WAIT_SECS: f64 = 20.0;
+        self.disk_wait_secs > Some(MAX_WAIT_SECS)
+    }
+
     pub(super) fn disk_free_fraction(&self) -> Option<f64> {
         Some(self.disk_free_bytes? / self.disk_bytes.filter(|it| *it > 0.0)?)
     }

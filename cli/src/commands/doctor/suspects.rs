@@ -217,7 +217,7 @@ fn zookeepers(facts: &Facts) -> impl Iterator<Item = Suspect> {
             Service::ZooKeeper,
             address.clone(),
             Symptom::NotServing,
-            Level::Warn,
+            Level::Fail,
         )
     })
 }

@@ -11,7 +11,7 @@ use zookeeper::ZooKeeper;
 use super::{Head, LocalCopy, Nodes};
 use crate::{Contents, LogError};
 
-/// Time between looks at the log. It is copied if it has changed.
+/// Time between looks at the log. It is copied if it has changed, or if the copy is damaged.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(30);
 /// Maximum time for a session, for one node, or for a predecessor's contents.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -94,24 +94,37 @@ impl<C: Contents> Copier<C> {
     }
 
     fn refresh(&mut self, context: &mut Context<'_, Self>) {
+        let (started, now) = (context.now(), context.wall_time().as_secs());
+        let damaged = context.metrics().gauge("daemon/copy_damaged");
+        let is_damaged = self.copy.is_damaged();
+        damaged.set(f64::from(u8::from(is_damaged)));
+        if is_damaged {
+            warn!(
+                "this machine's copy of the {} is damaged: copying it again",
+                C::SUBJECT.name
+            );
+            self.copied = None;
+        }
         let (zookeeper, url) = (Arc::clone(&self.zookeeper), self.url.clone());
         let (node, copied) = (context.node().clone(), self.copied.clone());
-        let (started, now) = (context.now(), context.wall_time().as_secs());
         let read = async move { read::<C>(&node, &*zookeeper, &url, copied.as_ref(), now).await };
         context.run(read, move |copier, found, context| {
-            let mut interval = REFRESH_INTERVAL;
             let saved = match found {
                 Ok(Some((source, contents))) => {
                     if let Some(review) = &copier.review {
                         review(&contents);
                     }
-                    let saved = copier.save(source, &contents);
-                    interval = interval.max((context.now() - started) * PAUSE_FACTOR);
-                    saved
+                    copier
+                        .save(source, &contents)
+                        .inspect(|()| damaged.set(0.0))
                 }
                 Ok(None) => Ok(()),
                 Err(error) => Err(error),
             };
+            let mut interval = REFRESH_INTERVAL;
+            if saved.is_ok() {
+                interval = interval.max((context.now() - started) * PAUSE_FACTOR);
+            }
             if let Err(error) = saved {
                 warn!(%error, "the {} can't be copied to this machine", C::SUBJECT.name);
             }
@@ -215,6 +228,33 @@ mod tests {
             elect(&server, "other").await;
             let next = tokio::time::timeout(3 * REFRESH_INTERVAL, saved.recv());
             assert!(next.await.is_err());
+            Ok(())
+        });
+        simulation.run().unwrap();
+    }
+
+    #[test]
+    fn a_damaged_copy_keeps_nobody_from_leading_and_is_replaced() {
+        let mut simulation = turmoil::Builder::new()
+            .simulation_duration(10 * REFRESH_INTERVAL)
+            .build();
+        simulation.client("master", async {
+            let server = FakeZooKeeper::default();
+            elect(&server, "one").await;
+            let (mut disk, (sender, mut saved)) = (MemoryStore::default(), unbounded_channel());
+            let copy = LocalCopy::<Notes>::new(ReportingStore(disk.clone(), sender), "");
+            disk.save(b"{\"format").unwrap();
+            let log = ZooKeeperLog::new(Arc::new(server.clone()), url(), copy.clone());
+            log.take_over(&leader("two")).await.unwrap();
+
+            let node = Node::offline(World::simulated(1, Duration::ZERO));
+            let copier = Copier::new(Arc::new(server), url(), copy);
+            node.spawn("copier", copier, Placement::Here).unwrap();
+            // The second time, the log has not changed.
+            for _ in 0..2 {
+                assert_eq!(saved.recv().await.unwrap().cluster, "one");
+                disk.save(b"").unwrap();
+            }
             Ok(())
         });
         simulation.run().unwrap();

@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::head::{Head, Progress};
-use crate::export::parse;
+use crate::export::{ParseError, parse};
 use crate::{Contents, LogError, Stamp, Subject};
 
 /// The export in a daemon's work directory. Clones share it.
@@ -98,7 +98,9 @@ impl<C: Contents> LocalCopy<C> {
         let text = self.store().load();
         let text = text.map_err(|error| unreadable(error.to_string()))?;
         let parsed = text.map(|text| parse(&text, C::SUBJECT));
-        parsed.transpose().map_err(unreadable)
+        parsed
+            .transpose()
+            .map_err(|error| unreadable(error.to_string()))
     }
 
     /// Returns the cluster of the copy, or `None` if there is no copy. That of a predecessor doesn't
@@ -108,8 +110,20 @@ impl<C: Contents> LocalCopy<C> {
         Ok(own.map(|stamp| stamp.cluster))
     }
 
+    pub(super) fn is_damaged(&self) -> bool {
+        let Ok(Some(text)) = self.store().load() else {
+            return false;
+        };
+        matches!(
+            parse::<Origin>(&text, C::SUBJECT),
+            Err(ParseError::Damaged(_))
+        )
+    }
+
+    /// A damaged copy counts as none here, so that an existing log replaces it.
     pub(super) fn origin(&self) -> Result<Option<Origin>, LogError> {
         self.load()
+            .or_else(|error| self.is_damaged().then_some(None).ok_or(error))
     }
 
     /// Returns the error for a log that is older than the copy.
@@ -136,7 +150,8 @@ impl<C: Contents> LocalCopy<C> {
     /// Succeeds if this daemon may use the log of `cluster`, since it doesn't know another one.
     pub(super) fn check_cluster(&self, cluster: &str, url: &ZkUrl) -> Result<(), LogError> {
         let (Subject { name, daemon, .. }, path) = (C::SUBJECT, self.path.display());
-        match self.cluster()? {
+        let own = self.cluster();
+        match own.or_else(|error| self.is_damaged().then_some(None).ok_or(error))? {
             Some(own) if own != cluster && !own.is_empty() && !cluster.is_empty() => {
                 Err(LogError::Refused(format!(
                     "The {name} at {url} belongs to cluster {cluster}, but this {daemon} to {own}. \

@@ -187,4 +187,9 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "system_disk_free_bytes",
         "Space that users other than root can still use in the work directory.",
     ),
+    Description::gauge(
+        "system/disk_wait_secs",
+        "system_disk_wait_seconds",
+        "Time for which a small write to the work directory has been waiting.",
+    ),
 ];

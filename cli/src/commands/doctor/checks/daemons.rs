@@ -198,5 +198,11 @@ pub(super) fn settings(facts: &Facts) -> Vec<Finding> {
         &damaged,
         advice,
     );
+    check.report(
+        Level::Fail,
+        "The local copy of the state in ZooKeeper is damaged",
+        &daemons_at(facts, 1.0, |metrics| metrics.copy_damaged),
+        "The daemon replaces it by itself. If this stays, its log names the cause.",
+    );
     check.or_ok("No damaged files")
 }

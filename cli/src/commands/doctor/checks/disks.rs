@@ -2,8 +2,9 @@
 
 use webui::format::percent;
 
-use super::{Check, daemons_at, metrics};
+use super::{Check, daemons_at, daemons_with, metrics};
 use crate::commands::doctor::facts::{Daemon, Facts};
+use crate::commands::doctor::outages::{HUNG_DISK, HUNG_DISK_ADVICE};
 use crate::commands::doctor::{Finding, Level};
 
 /// Free fraction of a disk. Agents remove all old sandboxes at 10%, by default.
@@ -36,6 +37,10 @@ pub(super) fn disks(facts: &Facts) -> Vec<Finding> {
         .iter()
         .filter_map(|it| Some((it.name(), free(it)?)));
     check.findings = nearly_full(&disks.collect::<Vec<_>>());
+    let hung = daemons_with(facts, |daemon| {
+        metrics(daemon)?.has_hung_disk().then(String::new)
+    });
+    check.report(Level::Fail, HUNG_DISK, &hung, HUNG_DISK_ADVICE);
     check.report(
         Level::Fail,
         "Refusing new tasks, because less than --disk_reserve is free",

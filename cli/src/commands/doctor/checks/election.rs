@@ -35,11 +35,7 @@ pub(super) fn election(facts: &Facts) -> Vec<Finding> {
         faulty.filter_map(|(server, fault)| Some(format!("{server} ({})", fault.as_ref()?)));
     let (faulty, servers) = (Vec::from_iter(faulty), ensemble.servers.len());
     check.report(
-        if faulty.len() * 2 >= servers {
-            Level::Fail
-        } else {
-            Level::Warn
-        },
+        Level::Fail,
         "Not serving",
         &faulty,
         "No master can lead without most of them. See the check `outages`, or else these servers' logs.",

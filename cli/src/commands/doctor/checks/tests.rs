@@ -92,6 +92,15 @@ fn metrics_reveal_faults() {
             json!({"slave/disk_pressure": 1}),
             "Fail Refusing new tasks, because less than --disk_reserve is free: agent node1",
         ),
+        (json!({"system/disk_wait_secs": 5}), ""),
+        (
+            json!({"system/disk_wait_secs": 30}),
+            "Fail The disk of the work directory hangs: agent node1",
+        ),
+        (
+            json!({"daemon/copy_damaged": 1}),
+            "Fail The local copy of the state in ZooKeeper is damaged: agent node1",
+        ),
         (days(31), ""),
         (days(20), "Warn Near their end: agent node1 (20 d 0 h left)"),
         (days(-1), "Fail Near their end: agent node1 (expired)"),
@@ -181,7 +190,7 @@ fn the_report_on_many_agents_stays_short() {
 }
 
 #[test]
-fn zookeeper_needs_a_majority() {
+fn each_server_of_zookeeper_must_serve() {
     let with = |down: usize, masters: usize, has_credentials| {
         let server = |n| (format!("zk{n}:2181"), (n < down).then(|| "down".to_owned()));
         let mut facts = cluster(vec![agent(json!({}))]);
@@ -193,7 +202,7 @@ fn zookeeper_needs_a_majority() {
         faults(&facts)
     };
     assert_eq!(with(0, 2, true), "");
-    assert_eq!(with(1, 2, true), "Warn Not serving: zk0:2181 (down)");
+    assert_eq!(with(1, 2, true), "Fail Not serving: zk0:2181 (down)");
     assert!(with(2, 2, true).starts_with("Fail Not serving"));
     assert_eq!(with(0, 0, true), "Fail No master stands for election");
     assert!(with(0, 2, false).starts_with("Warn Whoever reaches ZooKeeper"));

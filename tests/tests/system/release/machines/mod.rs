@@ -9,6 +9,7 @@ mod firewalls;
 mod fixture;
 mod fronts;
 mod full_disks;
+mod half_dead;
 mod identity;
 mod local_compose;
 mod month;
