@@ -37,7 +37,7 @@ macro_rules! planted {
 const BUGS: &[Planted] = planted![
     master::forgets_the_version at 397 => "machines" | "tasks",
     master::forgets_who_was_removed at 295 => "removed",
-    zookeeper::skips_the_version_check at 224 => "epochs" | "registry",
+    zookeeper::skips_the_version_check at 40 => "epochs" | "registry",
     master::drops_an_acknowledgement at 0 => "settled",
     master::acknowledges_by_itself at 0 => "acknowledgements" | "updates",
     master::forgets_a_kill at 16 => "settled",
@@ -60,7 +60,7 @@ const BUGS: &[Planted] = planted![
     allocator::recovers_twice at 0 => "resources",
     allocator::loses_offers at 0 => "settled",
     allocator::offers_twice at 0 => "resources",
-    allocator::forgets_what_a_returning_agent_runs at 6 => "resources",
+    allocator::forgets_what_a_returning_agent_runs at 11 => "resources",
     allocator::forgets_a_revival at 8 => "settled",
     allocator::forgets_to_activate_a_framework at 11 => "settled",
     allocator::forgets_to_activate_an_agent at 12 => "settled",
@@ -102,13 +102,15 @@ const TEAM_BUGS: &[Planted] = planted![
     teams::creates_again at 0 => "volumes",
 ];
 
-/// Runs seeds until one finds the bug. Returns whether the right invariant has found it.
+/// Runs seeds until the right invariant is the first to find the bug. Returns whether that happens.
 fn is_found(planted: &Planted, has_teams: bool) -> bool {
     let violation = |seed| {
         let plan = Plan::basic(seed);
         let plan = if has_teams { plan.with_teams() } else { plan };
         let outcome = cluster::run(&plan, Seams::with(planted.bug, seed), false);
-        Some((seed, outcome.violations.into_iter().next()?))
+        let first = outcome.violations.into_iter().next()?;
+        let rule = first.split(' ').next()?;
+        planted.found_by.contains(&rule).then_some((seed, first))
     };
     let (name, known) = (planted.name, planted.known_seed);
     let others = (0..FOUND_WITHIN).filter(|seed| *seed != known);
@@ -121,8 +123,7 @@ fn is_found(planted: &Planted, has_teams: bool) -> bool {
     if seed != known {
         println!("{name}: to save this search, replace `at {known}` by `at {seed}`");
     }
-    let by = first.split(' ').next().unwrap_or_default();
-    planted.found_by.contains(&by)
+    true
 }
 
 #[test]

@@ -428,3 +428,21 @@ fn a_team_that_reaches_its_share_by_free_room_gives_up_that_of_its_victim() {
     shared.claim(&work("lab", 1), 1);
     assert_eq!(shared.held_cpus(), 0.0, "it holds room beyond its share");
 }
+
+/// A known failure: see tests/sim/known-failures.json.
+#[test]
+#[should_panic(expected = "it preempts ahead of a poorer team")]
+fn a_team_does_not_preempt_ahead_of_a_poorer_one_that_has_just_begun_to_wait() {
+    let mut shared = Shared::with_shares();
+    shared.world.master.weights.insert(role("lab"), 3.0);
+    shared.run_batch("shop", 4);
+    let lab = shared.framework_in("lab");
+    shared.services = lab.clone();
+    let first = shared.kills_for("lab", 22).remove(0);
+    shared.services = shared.framework_in("blog");
+    assert!(shared.kills_for("blog", 1).is_empty());
+    shared.services = lab;
+    shared.take_over(&first);
+    let victims = shared.kills_for("lab", 3);
+    assert!(victims.is_empty(), "it preempts ahead of a poorer team");
+}
