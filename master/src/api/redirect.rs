@@ -7,7 +7,7 @@ use runtime::http::Response;
 use crate::election::Leader;
 
 /// Paths that concern this process rather than the cluster. Every master answers them itself.
-const LOCAL_PATHS: [&str; 11] = [
+const LOCAL_PATHS: [&str; 12] = [
     "__actors__",
     "__dropped__",
     "__peers__",
@@ -15,6 +15,7 @@ const LOCAL_PATHS: [&str; 11] = [
     "__trace__",
     "flags",
     "health",
+    "knock",
     "logging",
     "metrics",
     "system",

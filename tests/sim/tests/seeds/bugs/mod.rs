@@ -82,7 +82,7 @@ const BUGS: &[Planted] = planted![
     agent::forgets_to_write_updates at 45 => "updates" | "settled",
     agent::boasts at 2 => "machines" | "resources",
     zookeeper::forgets_a_watch at 10 => "leader",
-    zookeeper::trusts_a_lost_answer at 67 => "registry" | "leader",
+    zookeeper::trusts_a_lost_answer at 40 => "registry" | "leader",
     zookeeper::leads_before_reading at 2 => "registry",
 ];
 

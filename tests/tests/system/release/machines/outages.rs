@@ -183,11 +183,11 @@ fn a_single_server_is_set_up_and_follows_its_new_address() {
     let mut machines = machines(1);
     let server = &mut machines[1];
     server.run("apt install ./mesos_*.deb");
-    assert_refused(server, "mesos status", "`mesos init` creates one");
+    assert_refused(server, "mesos status", "`mesos init` creates a lasting one");
     assert_refused(
         server,
         "script -qec 'exec mesos run true' /dev/null",
-        "`mesos init` creates one",
+        "`mesos init` creates a lasting one",
     );
     server.run("mesos init --servers 10.0.0.1");
     await_agent(server, 1);
