@@ -1,9 +1,10 @@
 //! The launches that agents remember for a scheduler, whose own state may go back to a backup.
 //!
 //! Each launch carries a [`Note`]. The agent writes it to its [`Memory`] before the task starts, and later adds the
-//! task's end. A new leader sends [`Recall`] to all agents. Any launch after its state's revision shows that the state
+//! task's end. A new leader sends [`Recall`] to all agents. Any launch outside of its state's [`Lineage`] shows that the state
 //! is old, and tells what has happened since.
 
+mod lineage;
 mod memory;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,6 +13,7 @@ use messages::v1::TaskInfo;
 use model::{AgentId, FrameworkId, TaskId};
 use serde::{Deserialize, Serialize};
 
+pub use self::lineage::{LeaderId, Lineage};
 pub use self::memory::{MAX_REMEMBERED_LAUNCHES, Memory, Slot};
 use crate::results::End;
 
@@ -24,12 +26,12 @@ const LABEL: &str = "mesos.launch";
 /// The facts of a launch that a restored scheduler needs. All times are milliseconds since 1970.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Note {
-    /// The revision of the scheduler's state. It is the time of the launch, raised above all earlier revisions.
-    pub revision: u64,
-    /// The leader that has made the launch, named by the time of its election. A lost state's leader may have used the
-    /// same revision. Agents of earlier releases drop this field.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub leader: Option<u64>,
+    /// Its number in the [`Lineage`].
+    #[serde(rename = "revision")]
+    pub number: u64,
+    /// The leader that has made it.
+    #[serde(default)]
+    pub leader: LeaderId,
     /// Set for an attempt of a job's run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<Attempt>,
@@ -109,8 +111,11 @@ pub struct Launch {
 pub struct Recall {
     /// The scheduler's framework.
     pub framework: FrameworkId,
-    /// The launches after this revision are wanted.
+    /// The launches after this number are wanted. It is the lineage's root.
     pub after: u64,
+    /// The launches that the state knows. An agent of release 1.15 sends them all the same.
+    #[serde(default)]
+    pub lineage: Lineage,
     /// Earlier attempts whose ends are wanted, too.
     pub tasks: BTreeSet<TaskId>,
 }
@@ -130,6 +135,16 @@ runtime_core::message!(
 );
 
 impl Note {
+    /// Creates the note of a launch without a run or volumes.
+    pub const fn new(leader: LeaderId, number: u64) -> Self {
+        Self {
+            number,
+            leader,
+            run: None,
+            writer: None,
+        }
+    }
+
     /// Adds it to a task. Marathon's clients compare a task's own labels, so a service has it in `discovery`.
     pub fn add_to(&self, task: &mut TaskInfo) {
         let labels = match &mut task.discovery {
@@ -149,6 +164,14 @@ impl Note {
             .as_ref()
             .map_or(&task.labels, |discovery| &discovery.labels);
         crate::find(labels.as_ref(), LABEL)
+    }
+}
+
+impl Recall {
+    /// Returns whether a launch belongs into the answer.
+    pub fn wants(&self, launch: &Launch) -> bool {
+        let is_lost = launch.note.number > self.after && !self.lineage.contains(&launch.note);
+        is_lost || self.tasks.contains(&launch.task)
     }
 }
 

@@ -73,9 +73,8 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         ("GET", ["unknown"]) => {
             call.require_operator()?;
             let restored = state.restored.clone().unwrap_or_default();
-            ok(
-                &json!({"tasks": restored.tasks, "volumes": restored.volumes, "absent": restored.absent}),
-            )
+            let absent: std::collections::BTreeMap<_, _> = restored.absent_agents().collect();
+            ok(&json!({"tasks": restored.tasks, "volumes": restored.volumes, "absent": absent}))
         }
         ("POST", ["adopt", path @ ..]) => {
             let invalid = |error| Error::new(400, format!("Invalid body, {error}"));

@@ -35,6 +35,6 @@ pub use name::{BadName, Name};
 pub use placement::{join_arguments, reserved_for, shell_word};
 pub use scheduler::{
     CheckId, CheckRef, Config, Effect, Groups, Input, MAX_GIVEN_UP_TASKS, MAX_PAST_DEPLOYMENTS,
-    MAX_REVISIONS, MissingAgents, ProbeRequest, ProbeResult, Scheduler, TaskRef,
+    MAX_REVISIONS, MissingAgents, ProbeRequest, ProbeResult, RecoveryState, Scheduler, TaskRef,
 };
 pub use time::{Timestamp, Version};

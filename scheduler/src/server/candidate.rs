@@ -332,8 +332,7 @@ impl Candidate {
             .store(Arc::new(uploads.into_iter().collect()));
         self.view.snapshot.store(Arc::new(state.clone()));
         records.retain(|key, _| key.starts_with(records::BATCH_PREFIX));
-        let is_restored =
-            (state.restored.iter()).any(|it| it.is_looking(context.wall_time().into()));
+        let is_restored = state.restored.is_some();
         let (store, view) = (Arc::clone(&self.store), Arc::clone(&self.view));
         let batches = Batches::new(&self.options, records, is_restored, store, view, context);
         context.spawn(scheduler_api::BATCHES, batches, Placement::OwnThread)?;

@@ -18,6 +18,7 @@ use scheduler_core::{CheckId, Effect, Input, MissingAgents, ProbeRequest, TaskRe
 use serde::Deserialize;
 use tracing::{info, warn};
 
+use super::batches::RecoveryChanged;
 use super::leader::Leader;
 use super::probe;
 
@@ -140,6 +141,12 @@ impl Leader {
             Effect::ListTasks => self.list_tasks(context),
             Effect::ListAgents => self.list_agents(context),
             Effect::ListMissingAgents => self.list_missing_agents(context),
+            Effect::Recovery(state) => {
+                context.send_local(
+                    &context.node().pid(scheduler_api::BATCHES),
+                    RecoveryChanged(state),
+                );
+            }
             Effect::Recall(agent, request) => {
                 context.send(&Pid::new(launches::ACTOR, agent), request)
             }
@@ -233,7 +240,7 @@ impl Leader {
             let missing = match listed {
                 Ok(listed) => listed.into(),
                 Err(error) if is_refusal(&error) => {
-                    if leader.core.state().doubt().is_some_and(|doubt| doubt.unheard.is_none()) {
+                    if leader.core.state().doubt().is_some_and(|doubt| !doubt.has_asked) {
                         warn!(%error, "can't list the unreachable agents, so singletons and runs don't wait for them");
                     }
                     MissingAgents::default()

@@ -27,6 +27,7 @@ use tokio::sync::{Semaphore, oneshot};
 use tracing::{debug, warn};
 
 use super::Options;
+use super::batches::LostLaunch;
 use super::candidate::{Failed, GroupsChanged};
 use super::effects::ids;
 use super::options::{Auditor, authority, set_roles, url};
@@ -303,6 +304,12 @@ impl Actor for Leader {
                 "A user's request to give up the leadership.",
                 |leader, _, Abdicate, context| {
                     leader.fail("giving up the leadership on request".to_owned(), context);
+                },
+            )
+            .on_local(
+                "A task of a batch whose launch the state lacks.",
+                |leader, _, LostLaunch(task), context| {
+                    leader.feed(Input::LostLaunch(task), context)
                 },
             )
             .on_local(

@@ -186,11 +186,19 @@ async fn restore(
     }
 }
 
+/// The tasks and volumes that a state doesn't know, and the hosts of the agents that may have more.
+#[derive(serde::Deserialize)]
+struct Unknown {
+    #[serde(flatten)]
+    found: Restored,
+    absent: Option<BTreeMap<AgentId, String>>,
+}
+
 /// Returns the tasks and volumes that a state doesn't know, and any reason not to restore it.
 async fn compare(
     state: &State,
     cluster: &Cluster,
-) -> Result<(Restored, Option<String>), Box<dyn Error>> {
+) -> Result<(Unknown, Option<String>), Box<dyn Error>> {
     let frameworks = cluster.frameworks().await?.frameworks;
     let id = state.framework_id.as_ref().map(FrameworkId::to_proto);
     let own = frameworks
@@ -232,7 +240,7 @@ async fn compare(
         .map(|it| &it.agent_info)
         .chain(&listed.recovered_agents);
     let absent = absent.filter_map(|it| Some((it.id.as_ref()?.into(), it.hostname.clone())));
-    unknown.absent = Some(absent.collect());
+    let absent = Some(absent.collect());
     for agent in listed.agents {
         let (info, resources) = (
             &agent.agent_info,
@@ -247,7 +255,13 @@ async fn compare(
             .volumes
             .extend(volumes.filter(|(id, _)| !known.contains(id)));
     }
-    Ok((unknown, objection))
+    Ok((
+        Unknown {
+            found: unknown,
+            absent,
+        },
+        objection,
+    ))
 }
 
 async fn active_tasks(cluster: &Cluster) -> Result<Vec<Task>, Box<dyn Error>> {
@@ -266,8 +280,9 @@ fn print_lost_secrets(names: &[String]) -> Result<(), Box<dyn Error>> {
     ))
 }
 
-async fn print_unknown(unknown: &Restored, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
-    let absent = Vec::from_iter(unknown.absent_hosts().map(String::as_str)).join(", ");
+async fn print_unknown(all: &Unknown, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+    let (unknown, absent) = (&all.found, all.absent.iter().flat_map(BTreeMap::values));
+    let absent = Vec::from_iter(absent.map(String::as_str)).join(", ");
     if !absent.is_empty() {
         print_text(&format!(
             "These agents are away, and may have tasks and volumes that the state doesn't know: {absent}\n"

@@ -22,6 +22,7 @@ pub struct Slot(FrameworkId, Subject);
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum Subject {
+    /// The latest launch of all.
     Revision,
     Writer(String),
     /// A run by a schedule or by parents. A later requested run doesn't tell which of those have had their runs.
@@ -70,7 +71,7 @@ impl Memory {
         };
         let note = serde_json::from_str::<Note>(text).ok();
         let Some(Note {
-            revision,
+            number,
             leader,
             run,
             writer,
@@ -82,7 +83,7 @@ impl Memory {
         let mut put = |subject, run, writer| {
             let launch = Launch {
                 note: Note {
-                    revision,
+                    number,
                     leader,
                     run,
                     writer,
@@ -124,12 +125,9 @@ impl Memory {
         let first = Slot(request.framework.clone(), Subject::Revision);
         let own =
             (self.launches.range(first..)).take_while(|(slot, _)| slot.0 == request.framework);
-        let is_wanted = |launch: &&Launch| {
-            launch.note.revision > request.after || request.tasks.contains(&launch.task)
-        };
         let mut launches: Vec<_> = own
             .map(|(_, launch)| launch)
-            .filter(is_wanted)
+            .filter(|launch| request.wants(launch))
             .cloned()
             .collect();
         // A task can vanish without a status, such as when its agent gets a new ID.
@@ -199,7 +197,7 @@ impl Launch {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::launches::{Attempt, Cause};
+    use crate::launches::{Attempt, Cause, LeaderId, Lineage};
 
     fn start(memory: &mut Memory, job: &str, number: u64, cause: Cause) -> TaskStatus {
         let mut task = TaskInfo::default();
@@ -214,10 +212,8 @@ mod tests {
             remaining: None,
         };
         let note = Note {
-            revision: number,
-            leader: None,
             run: Some(run),
-            writer: None,
+            ..Note::new(LeaderId(1), number)
         };
         note.add_to(&mut task);
         memory.record_start(&"F".into(), &task, number);
@@ -238,6 +234,7 @@ mod tests {
         let request = Recall {
             framework: framework.into(),
             after,
+            lineage: Lineage::default(),
             tasks: BTreeSet::new(),
         };
         let launches = memory.recall(&request, |_| exists).launches;

@@ -16,6 +16,7 @@ use messages::v1::quota::QuotaConfig;
 use model::{Quantities, Resources, Role};
 use runtime_core::Pid;
 
+use super::surveys::Since;
 use super::{AgentList, Effect, Host};
 use crate::api::BatchId;
 
@@ -69,6 +70,8 @@ struct Holding {
     /// The batches of its latest answer.
     batches: Vec<BatchId>,
     reviews: Exchange,
+    /// The open question of the survey. `None` until it has named its batches, and empty once it has told all.
+    question: Option<Since>,
 }
 
 impl Holding {
@@ -76,6 +79,7 @@ impl Holding {
         Self {
             agent_id,
             batches: Vec::new(),
+            question: None,
             reviews: Exchange::new(Intervals::constant(REVIEW_INTERVAL, REVIEW_INTERVAL)),
         }
     }
@@ -126,14 +130,24 @@ impl Agents {
         })
     }
 
-    /// Returns whether the master has listed its agents, and all of them have returned to it.
-    pub(super) fn are_complete(&self) -> bool {
-        self.listed.is_some() && self.all().all(|it| it.1.address.is_some())
+    /// Returns whether all agents have returned to the master, and have answered the survey.
+    fn have_all_told(&self) -> bool {
+        let has_told = |holding: &Holding| holding.question.as_ref().is_some_and(Since::is_empty);
+        self.listed.is_some()
+            && self.all().all(|(_, agent)| agent.address.is_some())
+            && self.holdings.values().all(has_told)
     }
 
-    /// Iterates over the addresses of the agents that can keep results.
-    pub(super) fn with_results(&self) -> impl Iterator<Item = SocketAddr> {
-        self.holdings.keys().copied()
+    pub(super) fn question(&mut self, agent: SocketAddr) -> Option<&mut Option<Since>> {
+        Some(&mut self.holdings.get_mut(&agent)?.question)
+    }
+
+    pub(super) fn survey_again(&mut self) {
+        for holding in self.holdings.values_mut() {
+            holding.question = None;
+            holding.reviews.ask_now();
+        }
+        self.next_list = Duration::ZERO;
     }
 
     pub(super) fn note_launch(&mut self, offer: &Offer, now: Duration) {
@@ -218,7 +232,7 @@ impl Host {
         let times = [
             self.needs_list().then_some(self.agents.next_list),
             self.agents.next_review,
-            self.recovery.deadline(),
+            self.surveys.deadline(),
         ];
         times.into_iter().flatten().min()
     }
@@ -227,7 +241,7 @@ impl Host {
     pub(super) fn visit_agents(&mut self, effects: &mut Vec<Effect>) {
         if self.needs_list() && self.agents.next_list <= self.now {
             self.agents.requested = Some(self.now);
-            let max_age = if self.recovery.is_active() {
+            let max_age = if self.surveys.is_active() {
                 Duration::ZERO
             } else {
                 MAX_LIST_AGE
@@ -240,16 +254,21 @@ impl Host {
             .take_if(|it| *it <= self.now)
             .is_some()
         {
-            self.send_surveys(effects);
+            for agent in Vec::from_iter(self.agents.holdings.keys().copied()) {
+                effects.extend(self.survey(agent));
+            }
             self.send_reviews(effects);
         }
-        self.recovery.end_if_due(&self.agents, self.now);
+        if self.surveys.is_active() {
+            self.surveys
+                .end_if_due(self.agents.have_all_told(), self.now);
+        }
     }
 
     pub(super) fn agents_listed(&mut self, list: Option<Arc<AgentList>>) {
         let (now, agents) = (self.now, &mut self.agents);
         let requested = agents.requested.take().unwrap_or(now);
-        let interval = if self.recovery.is_active() {
+        let interval = if self.surveys.is_active() {
             RECOVERY_INTERVAL
         } else {
             LIST_INTERVAL

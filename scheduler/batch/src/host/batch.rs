@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use extensions::hosted;
-use extensions::results::Mark;
+use extensions::results::{FoundTask, Mark};
 use messages::v1::{Offer, Resource, TaskInfo, TaskStatus};
 use model::{AgentId, ExecutorId, TaskId};
 use scheduler_core::{Name, Timestamp};
@@ -204,6 +204,17 @@ impl Batch {
         let name = self.commands.name(index);
         let mut tasks = self.tasks.of(&name);
         tasks.next().map(|(id, task)| (id.clone(), task.clone()))
+    }
+
+    /// Returns whether a task is later than all that it has launched for that command.
+    pub(super) fn lacks_launch(&self, found: &FoundTask) -> bool {
+        let index =
+            TaskName::parse(found.task.as_str()).and_then(|name| self.commands.index(name.command));
+        index.is_some_and(|index| {
+            let ended = self.commands.jobs().get(index).map(|job| job.last_launch);
+            let running = self.task_of(index).map(|(_, task)| task.number);
+            ended.max(running) < Some(found.launch)
+        })
     }
 
     pub(super) fn lacks_variables(&self) -> bool {

@@ -72,6 +72,8 @@ pub enum Input {
     Holdings(SocketAddr, Holdings),
     /// The answer to [`Effect::Survey`].
     Found(SocketAddr, Found),
+    /// The scheduler's recovery has a new state.
+    Recovery(scheduler_core::RecoveryState),
     /// The limits of the teams, and their use.
     Teams(Arc<UsageTable>),
     /// Time has passed. One must follow each group of other inputs.
@@ -113,6 +115,8 @@ pub enum Effect {
     Review(SocketAddr, Review),
     /// Asks an agent for what has run.
     Survey(SocketAddr, Survey),
+    /// Tells the scheduler that an agent has run this task, whose launch the state lacks.
+    LostLaunch(TaskId),
 }
 
 /// A call of a pool's framework.

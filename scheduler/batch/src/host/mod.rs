@@ -11,7 +11,7 @@
 //! | `offers.rs`, `room.rs` | launches, and room for a batch whose commands are larger than the others' |
 //! | `updates.rs`, `deferred.rs` | the ends of tasks, and tasks that the state doesn't know |
 //! | `agents.rs` | the list of agents, and the results that they keep |
-//! | `recovery.rs` | a new leader's survey of what has run |
+//! | `surveys.rs` | a new leader's survey of what has run |
 //! | `retention.rs` | the time that counts for expiry, and the removed batches |
 
 mod admission;
@@ -23,11 +23,11 @@ mod offers;
 mod pool;
 mod queue;
 mod records;
-mod recovery;
 mod requests;
 mod retention;
 mod room;
 mod status;
+mod surveys;
 #[cfg(test)]
 mod tests;
 mod updates;
@@ -41,7 +41,7 @@ use messages::v1::TaskStatus;
 use model::uploads::Upload;
 use runtime_core::Env;
 use scheduler_core::records::{Records, Write};
-use scheduler_core::{Name, Timestamp};
+use scheduler_core::{Name, RecoveryState, Timestamp};
 use tracing::info;
 
 use self::agents::Agents;
@@ -50,8 +50,8 @@ use self::deferred::DeferredEnds;
 pub use self::interface::*;
 use self::pool::Pool;
 pub use self::records::unfinished_batches;
-use self::recovery::Recovery;
 use self::retention::Retention;
+use self::surveys::Surveys;
 use crate::api::BatchId;
 
 /// Maximum time for which the end of a task waits for the next launch, so that one write stores both.
@@ -77,7 +77,7 @@ pub struct Host {
     agents: Agents,
     /// `None` while a new leader waits for the first table.
     teams: Option<Arc<UsageTable>>,
-    recovery: Recovery,
+    surveys: Surveys,
     /// The batches that have changed since they were last settled.
     touched: BTreeSet<BatchId>,
     /// The times at which batches must be settled without a change.
@@ -124,13 +124,16 @@ impl Host {
                 .collect(),
             agents: Agents::default(),
             teams: None,
-            recovery: Recovery::new(&stored.batches, is_restored),
+            surveys: Surveys::new(&stored.batches),
             touched: BTreeSet::new(),
             wakes: BTreeSet::new(),
             deferred: DeferredEnds::default(),
             unstored: Unstored::default(),
             has_new_uploads: true,
         };
+        if is_restored {
+            host.recovery_changed(RecoveryState::Restoring);
+        }
         for mut batch in stored.batches {
             batch.skip_lost_launches(now);
             host.insert(batch);
@@ -160,6 +163,7 @@ impl Host {
             Input::Agents(list) => self.agents_listed(list),
             Input::Holdings(agent, holdings) => self.holdings_reported(agent, holdings, effects),
             Input::Found(agent, found) => self.tasks_found(agent, found, effects),
+            Input::Recovery(state) => self.recovery_changed(state),
             Input::Teams(teams) => self.teams = Some(teams),
             Input::Tick => self.tick(effects),
         }
@@ -169,7 +173,7 @@ impl Host {
     pub fn next_tick(&self) -> Option<Duration> {
         let times = [
             self.wakes.first().map(|it| it.0),
-            self.deferred.next().filter(|_| !self.recovery.is_active()),
+            self.deferred.next().filter(|_| !self.surveys.is_active()),
             self.unstored.due,
             self.next_visit(),
             self.retention.next_tick(),

@@ -54,7 +54,7 @@ impl Host {
             return;
         };
         let is_over_limit = check_disk(self.teams.as_deref(), key).is_err();
-        if pool.queue.is_empty() || self.recovery.is_active() || is_over_limit {
+        if pool.queue.is_empty() || self.surveys.is_active() || is_over_limit {
             pool.is_suppressed = true;
             call(Call::Suppress);
             return call(Call::Decline(offers.into_iter().map(|it| it.id).collect()));

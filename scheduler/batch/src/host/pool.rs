@@ -245,7 +245,7 @@ impl Host {
                     self.unstored.store_by(now);
                     pool.framework = Some(id);
                 }
-                self.recovery.begin(now);
+                self.surveys.begin(now);
             }
             FrameworkEvent::Disconnected => pool.connection = Connection::Subscribing,
             FrameworkEvent::Refused(reason) => {
@@ -294,7 +294,7 @@ impl Host {
                 }
                 Connection::Subscribed => {
                     let is_within_limit = check_disk(self.teams.as_deref(), key).is_ok();
-                    let may_launch = is_within_limit && !self.recovery.is_active();
+                    let may_launch = is_within_limit && !self.surveys.is_active();
                     let kills = pool.due_kills(now);
                     if !kills.is_empty() {
                         // The next leader must know why these tasks have ended.

@@ -92,7 +92,7 @@ impl Host {
             _ if batch.lacks_variables() => return Some(Wait::VariablesLost),
             Connection::Closed(_, wait) => return Some(wait.clone()),
             Connection::Subscribing => return Some(Wait::NoMaster),
-            Connection::Subscribed if self.recovery.is_active() => return Some(Wait::Recovering),
+            Connection::Subscribed if self.surveys.is_active() => return Some(Wait::Recovering),
             Connection::Subscribed => {}
         }
         match check_disk(self.teams.as_deref(), &batch.pool) {

@@ -44,7 +44,7 @@ impl Host {
             }
         }
         // An agent may know that a task has finished, although the master has forgotten it.
-        let is_doubtful = has_ended && status.uuid.is_none() && self.recovery.is_active();
+        let is_doubtful = has_ended && status.uuid.is_none() && self.surveys.is_active();
         if is_known && (is_doubtful || is_end_without_details(&status)) {
             let delay = if is_end_without_details(&status) {
                 DETAILS_TIMEOUT
@@ -68,7 +68,7 @@ impl Host {
     }
 
     pub(super) fn apply_deferred(&mut self) {
-        while !self.recovery.is_active()
+        while !self.surveys.is_active()
             && let Some((key, status)) = self.deferred.pop_due(self.now)
         {
             self.apply(&key, &status, None);

@@ -38,7 +38,7 @@ impl Runs {
                 Cause::Parents(_) => self.is_parent_in_doubt,
             };
             // The restored state's clock may have been ahead, so `began` proves nothing about its own launches.
-            let is_inherited = run.launches > 0 && run.due <= doubt.revision;
+            let is_inherited = run.launches > 0 && run.due <= doubt.launched;
             if is_shared || is_inherited {
                 run.doubt.get_or_insert(RunDoubt::MayHaveRun);
             }
@@ -72,16 +72,11 @@ impl Runs {
         Some(number)
     }
 
-    /// Takes over an attempt that was launched at `launched`, by the lost state's clock. Returns the index of its active
-    /// run, unless the state knows that run's end, or can't hold it.
-    pub(crate) fn take_over(
-        &mut self,
-        job: &Job,
-        attempt: &Attempt,
-        launched: Timestamp,
-    ) -> Option<usize> {
+    /// Takes over an attempt. Returns the index of its active run, unless the state knows that run's end, or can't hold it.
+    pub(crate) fn take_over(&mut self, job: &Job, attempt: &Attempt) -> Option<usize> {
+        let attempt_due = Timestamp(attempt.due);
         let is_same = |number, due, deployment: Option<u64>| {
-            (number, due) == (attempt.number, Timestamp(attempt.due))
+            (number, due) == (attempt.number, attempt_due)
                 || (deployment.is_some() && deployment == attempt.cause.deployment())
         };
         let is_same_ended = |run: &FinishedRun| is_same(run.number, run.due, run.deployment);
@@ -90,7 +85,8 @@ impl Runs {
         // These results were given for lack of this answer.
         self.history.retain(|run| {
             let is_assumed = matches!(run.result, RunResult::Skipped | RunResult::Unknown);
-            !(is_assumed && (is_same_ended(run) || (is_covered(run.due) && run.ended > launched)))
+            !(is_assumed
+                && (is_same_ended(run) || (is_covered(run.due) && run.ended > attempt_due)))
         });
         let is_forgotten = self.history.len() >= MAX_HISTORY
             && self.history.iter().all(|run| run.number > attempt.number);
@@ -113,7 +109,7 @@ impl Runs {
                 self.total += 1;
                 run.number = self.total;
             } else if run.number < attempt.number
-                && run.due <= launched
+                && run.due <= attempt_due
                 && run.doubt == Some(RunDoubt::MayHaveRun)
             {
                 // Runs start in the order of their numbers.
@@ -127,7 +123,7 @@ impl Runs {
         if !is_taken && !self.active.iter().any(is_same_active) {
             self.active.push(Run {
                 number: attempt.number,
-                due: Timestamp(attempt.due),
+                due: attempt_due,
                 cause: attempt.cause.clone(),
                 doubt: Some(RunDoubt::MayHaveRun),
                 ..Run::default()

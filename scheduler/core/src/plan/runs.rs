@@ -114,7 +114,7 @@ impl Plan {
         let doubt = situation.unknown.doubt;
         self.obstacle = Some(match &run.doubt {
             Some(RunDoubt::Running(task, _)) => Obstacle::UnknownTask(task.clone()),
-            _ if doubt.is_some_and(|doubt| doubt.unheard.is_none()) => Obstacle::AskingAgents,
+            _ if doubt.is_some_and(|doubt| !doubt.has_asked) => Obstacle::AskingAgents,
             _ => Obstacle::RunInDoubt(run.number, doubt.and_then(Doubt::awaited_host).cloned()),
         });
         if let Some(next) = doubt.and_then(|doubt| workload.runs.first_time_from(job, doubt.began))

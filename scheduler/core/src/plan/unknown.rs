@@ -122,7 +122,7 @@ impl Unknown<'_> {
         if let Some(id) = self.stray {
             return Some(Obstacle::UnknownVolume(id.clone()));
         }
-        if restored.absent.is_none() || (!paths.is_empty() && !self.has_agents) {
+        if !restored.has_listed_agents() || (!paths.is_empty() && !self.has_agents) {
             return Some(Obstacle::Unconfirmed);
         }
         // A placeholder has no data, and `pinning.rs` decides about the group's volumes.

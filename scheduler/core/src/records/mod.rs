@@ -26,6 +26,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use extensions::images::FilesId;
+use extensions::launches::Lineage;
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use model::FrameworkId;
@@ -36,7 +37,7 @@ use thiserror::Error;
 
 use crate::state::{
     Acknowledgement, Delay, Deployment, DeploymentId, Failure, FormerPort, Gates, Instance, Owner,
-    Restored, Revision, Runs, Secret, Stage, State, Takeover, Uptime, Volume, VolumeName, Workload,
+    Restored, Revision, Runs, Secret, Stage, State, Uptime, Volume, VolumeName, Workload,
 };
 use crate::{InstanceId, Name, Timestamp, Version};
 
@@ -53,7 +54,8 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// Format 9 has added resolved images and their gate, the files of containers, stopped services, `restart: never`,
 /// and detached batches. Format 10 has added further private networks, and ports with `mode: host`.
 /// Format 11 has added the revision, the open takeover, the causes of runs, the doubt after a restore, the result `Unknown`, the details
-/// of failures, and checks at the proxy's address. Format 12 has added the segments of networks, internal services,
+/// of failures, and checks at the proxy's address. Format 12 has replaced the revision and the takeover by the lineage. It has
+/// added the segments of networks, internal services,
 /// external volumes, dropped capabilities, limits on processes, stop signals and further hosts.
 const FORMAT: u32 = 12;
 
@@ -129,9 +131,7 @@ struct Header {
     #[serde(default)]
     launched: Timestamp,
     #[serde(default)]
-    revision: Timestamp,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    open_takeover: Option<Takeover>,
+    lineage: Lineage,
     #[serde(default)]
     uptime: Uptime,
 }
@@ -202,8 +202,7 @@ impl Header {
             framework_id: state.framework_id.clone(),
             version: state.version,
             launched: state.launched,
-            revision: state.revision,
-            open_takeover: state.open_takeover,
+            lineage: state.lineage.clone(),
             uptime: state.uptime.clone(),
         }
     }
@@ -426,8 +425,7 @@ pub fn load(records: &Records) -> Result<State, RecordError> {
         check_format(header.format, FORMAT)?;
         (state.framework_id, state.version) = (header.framework_id, header.version);
         (state.launched, format) = (header.launched, header.format);
-        (state.uptime, state.revision) = (header.uptime, header.revision);
-        state.open_takeover = header.open_takeover;
+        (state.uptime, state.lineage) = (header.uptime, header.lineage);
     }
     let mut past = Vec::new();
     for (key, value) in records {

@@ -56,8 +56,8 @@ pub(crate) enum Changed {
     GroupVolumes(Name),
     /// The answers of agents about their copies.
     Descriptions,
-    /// The answers of agents about the launches that they remember.
-    Memories,
+    /// The recovery's state, or the answers of agents about the launches that they remember.
+    Recovery,
     /// The proxies or their lists.
     Proxies,
     /// The state of this published port at some proxy.
@@ -108,7 +108,7 @@ impl Changed {
             | Self::Proxies
             | Self::Unknown
             | Self::Descriptions
-            | Self::Memories
+            | Self::Recovery
             | Self::NetworkSupport => queue.add_cluster_watchers(),
             Self::Network(group) => queue.add(store.all_in_network(group).map(|it| &it.name)),
             Self::Routers(group) => {
@@ -138,10 +138,10 @@ impl Changed {
         match self {
             Self::Subscribed | Self::Groups | Self::VolumesNeedOffers => true,
             Self::AgentRestarted | Self::NetworkSupport | Self::DrainEnded(_) => true,
-            Self::Descriptions | Self::Memories => queue.iter().any(|(_, demand)| {
+            Self::Descriptions | Self::Recovery => queue.iter().any(|(_, demand)| {
                 let spec = &demand.revision.spec;
                 spec.task.has_persistent_volumes()
-                    || (*self == Self::Memories && spec.job().is_some())
+                    || (*self == Self::Recovery && spec.job().is_some())
             }),
             // The workload's constraints may now allow the task's agent.
             Self::TaskEnded(name, ..) => queue.contains(name),

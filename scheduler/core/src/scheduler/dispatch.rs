@@ -37,7 +37,7 @@ impl Scheduler {
             Input::Offers(offers) => {
                 let mut rooms = offers::read(agents, &self.settings, &offers, turn);
                 for known in rooms.iter().filter_map(|room| agents.get(&room.agent.id)) {
-                    self.memories.ask(&known.agent);
+                    self.recovery.ask(&known.agent);
                 }
                 let mut descriptions = self.description_handler();
                 descriptions.offered(&rooms);
@@ -54,7 +54,7 @@ impl Scheduler {
                     &self.settings,
                     &self.ports,
                     &self.routers,
-                    (&self.descriptions, &self.memories, &self.agents),
+                    (&self.descriptions, &self.recovery, &self.agents),
                 );
                 let queue = &mut self.launch_queue;
                 offers::place(
@@ -70,7 +70,7 @@ impl Scheduler {
             Input::Update(status) => {
                 let update = Update::parse(&status);
                 reports::note_marker(session, &update, turn);
-                if let Some(mut update) = recall::correct(store, &mut self.memories, &update) {
+                if let Some(mut update) = recall::correct(store, &mut self.recovery, &update) {
                     updates::received(store, session, &mut self.failures, &mut update, turn);
                 }
                 updates::note_lost_agent(agents, &update);
@@ -90,11 +90,18 @@ impl Scheduler {
             Input::ImageResolved(agent, answer) => self.images.record(agent, answer),
             Input::FilesReleased(agent, ids) => self.images.record_release(agent, &ids),
             Input::Recalled(agent, answer) => {
-                recall::answered(store, session, &mut self.memories, agent, answer, turn)
+                recall::answered(store, session, &mut self.recovery, agent, answer, turn)
             }
             Input::MissingAgents(missing) => {
-                restore::review_missing_agents(store, agents, &missing);
-                recall::review_unheard(store, agents, &self.memories, &missing);
+                recall::review_unheard(
+                    store,
+                    (session, agents, &mut self.recovery),
+                    &missing,
+                    turn,
+                );
+            }
+            Input::LostLaunch(task) => {
+                restore::notice(store, session, format!("task {task}"), turn)
             }
             Input::Tasks(tasks) => {
                 self.unknown_tasks.record(store, &tasks);
@@ -115,7 +122,7 @@ impl Scheduler {
             Input::NetworksReported(address, report) => {
                 // This agent can be asked, even if the master doesn't reach it.
                 if let Some((agent, _)) = self.routers.support(address) {
-                    self.memories.await_machine(agent);
+                    self.recovery.await_machine(agent);
                 }
                 self.network_handler().reported(address, report, turn)
             }
@@ -211,13 +218,13 @@ impl Scheduler {
     fn dispatch_agent_list(&mut self, list: Option<Vec<Agent>>, turn: &mut Turn<'_, '_>) {
         self.agents
             .record_list(list, self.settings.roles(), turn.now);
-        self.memories.agents_listed(&self.agents, turn.env.now);
+        self.recovery.agents_listed(&self.agents, turn.env.now);
         migrations::complete(&mut self.store, &mut self.agents);
         self.volume_handler().agents_listed(turn);
         self.volume_mover().agents_listed(turn.now);
         self.network_handler().agents_listed(turn.now);
         let (store, agents) = (&mut self.store, &self.agents);
-        restore::review_absent_agents(store, &mut self.session, agents, turn);
+        restore::agents_listed(store, agents, turn);
         restore::note_unknown_volumes(store, agents, &self.settings.config().name, turn.now);
         rebalancing::check(store, &self.settings, agents);
         let claim = claims::for_discarded(store, agents, &self.settings.config().role);
@@ -248,7 +255,7 @@ impl Scheduler {
                 rebalancing::request_check(&self.store, &self.session, &mut self.agents, turn)
             }
             Timer::Router(agent) => self.network_handler().expire(agent, turn.env.now),
-            Timer::Recall(agent) => self.memories.expire(agent, turn.env.now),
+            Timer::Recall(agent) => self.recovery.expire(agent, turn.env.now),
             Timer::SearchCopies => self.descriptions.want_list(),
             Timer::ListAgents | Timer::ReportsDue | Timer::Describe(_) | Timer::ImageRequests => {}
         }

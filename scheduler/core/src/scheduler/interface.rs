@@ -74,6 +74,8 @@ pub enum Input {
     Recalled(SocketAddr, Recalled),
     /// The result of [`Effect::ListMissingAgents`]. Empty if the master can't name them.
     MissingAgents(MissingAgents),
+    /// An agent has run this task of a batch, and the state lacks its launch.
+    LostLaunch(TaskId),
     /// The result of [`Effect::ListTasks`]. Empty if the master did not tell.
     Tasks(Vec<Task>),
     /// Changed settings of the groups. The framework must then have the new [roles](super::Scheduler::roles).
@@ -117,6 +119,8 @@ pub enum Effect {
     ListMissingAgents,
     /// Asks the agent at this address for the launches that it remembers.
     Recall(SocketAddr, Recall),
+    /// Tells the batches whether the state is the latest one.
+    Recovery(super::RecoveryState),
     /// Asks the master for the tasks that have not ended.
     ListTasks,
     /// Sends descriptions of copies, or only a question, to the agent at this address.

@@ -29,14 +29,15 @@ use crate::state::State;
 use changes::Changed;
 use clock::{Clock, ClockStep};
 use parts::{
-    Agents, Descriptions, Failures, ImageRequests, LaunchQueue, Memories, OpenClaims, PlanQueue,
-    Ports, Routers, Session, Volumes,
+    Agents, Descriptions, Failures, ImageRequests, LaunchQueue, OpenClaims, PlanQueue, Ports,
+    Recovery, Routers, Session, Volumes,
 };
 use turn::{Timer, Timers, Turn};
 
 pub use handle::definitions::MAX_REVISIONS;
 pub use handle::probes::{CheckId, CheckRef, ProbeRequest, ProbeResult};
 pub use interface::{Effect, Input, MissingAgents, TaskRef};
+pub use parts::RecoveryState;
 pub use parts::settings::{Config, Groups};
 pub use parts::store::{MAX_GIVEN_UP_TASKS, MAX_PAST_DEPLOYMENTS};
 pub(crate) use parts::{Settings, Store};
@@ -51,7 +52,7 @@ pub struct Scheduler {
     failures: Failures,
     volumes: Volumes,
     descriptions: Descriptions,
-    memories: Memories,
+    recovery: Recovery,
     unknown_tasks: handle::UnknownTasks,
     images: ImageRequests,
     ports: Ports,
@@ -84,7 +85,7 @@ impl Scheduler {
         let may_have_volumes = config.roles(&store).iter().any(|it| !it.is_any());
         let mut scheduler = Self {
             descriptions: Descriptions::new(&config.name, &store, may_have_volumes),
-            memories: Memories::new(&store),
+            recovery: Recovery::new(&store),
             unknown_tasks: handle::UnknownTasks::default(),
             settings: Settings::new(config, &store),
             routers: Routers::new(&store),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use model::Role;
 
 use super::parts::{
-    Agents, Descriptions, LaunchQueue, ListState, Memories, PlanQueue, Settings, Store, Volumes,
+    Agents, Descriptions, LaunchQueue, ListState, PlanQueue, Recovery, Settings, Store, Volumes,
 };
 
 pub(super) struct Needs<'a> {
@@ -13,7 +13,7 @@ pub(super) struct Needs<'a> {
     pub(super) agents: &'a Agents,
     pub(super) volumes: &'a Volumes,
     pub(super) descriptions: &'a Descriptions,
-    pub(super) memories: &'a Memories,
+    pub(super) recovery: &'a Recovery,
 }
 
 impl Needs<'_> {
@@ -21,10 +21,9 @@ impl Needs<'_> {
     pub(super) fn agent_list(&self, plans: &PlanQueue) -> bool {
         let is_useful = self.agents.has_drains()
             || self.agents.completes_records
-            || self.store.awaits_destination();
+            || !self.store.moving_volumes().is_empty();
         plans.watches_cluster()
             || self.store.restored.is_some()
-            || self.store.open_takeover.is_some()
             || self.store.awaiting_images().next().is_some()
             || self.watches_agents()
             || (is_useful && self.agents.list_state() != ListState::Refused)
@@ -32,7 +31,7 @@ impl Needs<'_> {
 
     /// Returns whether to ask for the agents once, to look for launches and copies that the state doesn't have.
     pub(super) fn survey(&self) -> bool {
-        (self.descriptions.wants_list() || self.memories.wants_list())
+        (self.descriptions.wants_list() || self.recovery.wants_list())
             && self.agents.list_state() != ListState::Refused
     }
 

@@ -21,7 +21,7 @@ use crate::{Name, Timestamp};
 impl Scheduler {
     pub(super) fn end_batch(&mut self, turn: &mut Turn<'_, '_>) {
         if self.session.is_subscribed() {
-            self.memories.send(turn);
+            self.recovery.send(&self.store, turn);
         }
         self.network_handler().review_unknown();
         self.review_copies(turn);
@@ -33,9 +33,6 @@ impl Scheduler {
         proxies::narrow_inherited_routes(&self.store, &self.session, &mut self.ports, turn.now);
         proxies::update_service(&mut self.store, &self.settings, &self.ports, turn);
         self.plan_changed(turn);
-        if self.memories.is_complete() || self.store.doubt().is_some() {
-            self.store.close_takeover();
-        }
         self.images.send(turn);
         let routing = self.ports.take_routing(&self.store);
         turn.effects.extend(routing.map(Effect::Route));
@@ -83,8 +80,8 @@ impl Scheduler {
     /// Plans in rounds until nothing changes. Carrying out a plan and ending a deployment are changes, too.
     pub(super) fn plan_changed(&mut self, turn: &mut Turn<'_, '_>) {
         let mut touched = BTreeSet::new();
-        self.memories.note_doubt(self.store.doubt());
-        recall::take_over_runs(&mut self.store, &mut self.memories, turn);
+        self.recovery.publish(&self.store, turn);
+        recall::take_over_runs(&mut self.store, &mut self.recovery, turn);
         loop {
             volumes::discard_unused(&mut self.store, &mut self.volumes, turn.now);
             self.propagate_changes();
@@ -119,7 +116,7 @@ impl Scheduler {
             self.failures.take_changes(),
             self.volumes.take_changes(),
             self.descriptions.take_changes(),
-            self.memories.take_changes(),
+            self.recovery.take_changes(),
             self.images.take_changes(),
             self.ports.take_changes(),
             self.routers.take_changes(),
@@ -147,8 +144,7 @@ impl Scheduler {
         volumes::discard_wiped(store, name, turn.now);
         images::release_files(store, &mut self.images, name);
         // A run that is added before the agents have answered may get the number of a lost one.
-        let may_add_runs =
-            !self.memories.is_asking() && store.doubt().is_none_or(|doubt| doubt.unheard.is_some());
+        let may_add_runs = !self.recovery.state(store).is_asking();
         let mut wait = rollouts::start_unless_waiting(store, name, may_add_runs, turn.now);
         if let Some(Wait::Image(progress)) = &mut wait {
             self.images.progress(name).clone_into(progress);
@@ -168,7 +164,7 @@ impl Scheduler {
         let facts = situation::gather(
             &fit,
             store,
-            (session, &self.memories),
+            (session, &self.recovery),
             &self.settings,
             (&self.ports, &self.routers, &self.descriptions),
             wait,
@@ -228,7 +224,7 @@ impl Scheduler {
             agents: &self.agents,
             volumes: &self.volumes,
             descriptions: &self.descriptions,
-            memories: &self.memories,
+            recovery: &self.recovery,
         }
     }
 

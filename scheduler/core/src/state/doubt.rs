@@ -1,7 +1,8 @@
-//! The doubt about the runs of jobs after a restore. Agents remember what has run, so it lasts only while one is missing.
+//! The stored part of a recovery: the doubt after a restore. Agents remember what has run, so it lasts only while one is missing.
 
 use std::collections::BTreeMap;
 
+use extensions::launches::Lineage;
 use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 
@@ -12,32 +13,33 @@ use crate::{Timestamp, Version};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Doubt {
-    /// The revision of the restored state. The lost state's launches have higher ones.
-    pub revision: Timestamp,
+    /// The latest time in the IDs of the restored state's tasks.
+    #[serde(alias = "revision")]
+    pub launched: Timestamp,
     /// The latest version that the restored state had.
     pub version: Version,
     /// The time by which the lost state had ended.
     pub began: Timestamp,
-    /// The hosts of the agents that have not told all that they have run. `None` until all have been asked.
-    pub unheard: Option<BTreeMap<AgentId, String>>,
+    /// The lost state's launches that agents have told. They join the state's lineage when the restore ends.
+    pub lost: Lineage,
+    /// The agents that may know more. `None` until the master has named the unreachable ones.
+    #[serde(rename = "agents")]
+    pub unheard: Option<BTreeMap<AgentId, UnheardAgent>>,
+    /// Whether all agents have had their time to answer. Until then, no run gets a number.
+    pub has_asked: bool,
     /// Whether the lost state may have had launches that no agent remembers, because an earlier release made them.
     pub lacks_notes: bool,
     /// Whether an agent is gone that had not told.
     pub has_lost_agent: bool,
 }
 
-/// A leader's takeover of the state. It is stored if that leader launches before all agents have answered, since its
-/// launches would hide from the next leader that the state was old.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Takeover {
-    /// The time of the leader's election.
-    pub elected: Timestamp,
-    /// The revision that it has inherited.
-    pub revision: Timestamp,
-    /// The latest version that it has inherited.
-    pub version: Version,
-    /// The revision of its first launch. Only a lost state can have launched between `revision` and this one.
-    pub first_launch: Timestamp,
+/// An agent that has not told all that it has run.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnheardAgent {
+    /// Its host name.
+    pub host: String,
+    /// Whether the master has not seen it since the restore, so that it may also have unknown tasks and volumes.
+    pub is_absent: bool,
 }
 
 /// The lost state's part in a run.
@@ -60,20 +62,17 @@ impl Doubt {
 
     /// Returns whether runs wait for an agent or for a person.
     pub fn is_open(&self) -> bool {
-        self.lacks_notes
-            || self
-                .unheard
-                .as_ref()
-                .is_none_or(|unheard| !unheard.is_empty())
+        self.lacks_notes || !self.has_asked || self.unheard_agents().next().is_some()
     }
 
     /// Returns the host of an agent that could end the doubt.
     pub fn awaited_host(&self) -> Option<&String> {
-        self.unheard
-            .as_ref()
-            .filter(|_| !self.lacks_notes)?
-            .values()
-            .next()
+        let (_, agent) = self.unheard_agents().next().filter(|_| !self.lacks_notes)?;
+        Some(&agent.host)
+    }
+
+    pub(super) fn unheard_agents(&self) -> impl Iterator<Item = (&AgentId, &UnheardAgent)> {
+        self.unheard.iter().flatten()
     }
 }
 

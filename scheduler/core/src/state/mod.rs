@@ -25,6 +25,7 @@ mod workload;
 use std::fmt;
 use std::sync::Arc;
 
+use extensions::launches::Lineage;
 use imbl::{OrdMap, Vector};
 use model::{AgentId, FrameworkId, TaskId};
 use serde::{Deserialize, Serialize};
@@ -35,7 +36,7 @@ pub use availability::Availability;
 pub use balance::{Move, Rebalance};
 pub use container_files::ContainerFiles;
 pub use deployment::{Action, ActionKind, Deployment, Outcome};
-pub use doubt::{Doubt, RunDoubt, Takeover};
+pub use doubt::{Doubt, RunDoubt, UnheardAgent};
 pub use finished::FinishedInstance;
 pub use gates::{Gates, ImageGate};
 pub use image::{ExposedPort, ImageDeclarations};
@@ -66,10 +67,8 @@ pub struct State {
     pub version: Version,
     /// The latest time that a task's ID may have.
     pub launched: Timestamp,
-    /// The revision of the latest launch. It only grows, and agents remember the highest that they have seen.
-    pub revision: Timestamp,
-    /// The oldest takeover about which some agent has not answered yet.
-    pub open_takeover: Option<Takeover>,
+    /// The launches that it knows.
+    pub lineage: Lineage,
     /// The time that counts for timeouts.
     pub uptime: Uptime,
     /// Services and jobs, also removed ones that still have tasks or volumes. See [`Self::workload`].

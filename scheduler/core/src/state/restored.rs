@@ -24,9 +24,6 @@ pub struct Restored {
     pub tasks: BTreeMap<TaskId, AgentId>,
     /// The unknown volumes.
     pub volumes: BTreeMap<VolumeId, UnknownVolume>,
-    /// The hosts of the agents that have not been seen since the restore, and may have more. `None` before the
-    /// master has listed the unreachable ones.
-    pub absent: Option<BTreeMap<AgentId, String>>,
     /// The services that may start instances beside unknown tasks and volumes.
     pub abandoned: BTreeSet<Name>,
     /// The copies that were adopted since the restore.
@@ -43,7 +40,7 @@ pub struct Restored {
     pub newer_programs: BTreeMap<Name, u64>,
     /// Whether the records are from release 1.14 or earlier.
     #[serde(skip)]
-    pub lacks_revision: bool,
+    pub lacks_notes: bool,
 }
 
 /// A persistent volume that no instance has.
@@ -75,9 +72,22 @@ impl Restored {
         self.until.is_none_or(|until| now < until)
     }
 
-    /// Iterates over the hosts of the absent agents.
+    /// Returns whether the absent agents are known.
+    pub(crate) fn has_listed_agents(&self) -> bool {
+        self.doubt
+            .as_ref()
+            .is_some_and(|doubt| doubt.unheard.is_some())
+    }
+
+    /// Iterates over the agents that have not been seen since the restore, with their hosts.
+    pub fn absent_agents(&self) -> impl Iterator<Item = (&AgentId, &String)> {
+        let unheard = self.doubt.iter().flat_map(Doubt::unheard_agents);
+        unheard.filter_map(|(id, agent)| agent.is_absent.then_some((id, &agent.host)))
+    }
+
+    /// Iterates over the hosts of those agents.
     pub fn absent_hosts(&self) -> impl Iterator<Item = &String> {
-        self.absent.iter().flat_map(BTreeMap::values)
+        self.absent_agents().map(|(_, host)| host)
     }
 
     /// Iterates over the unknown copies that a volume could use.

@@ -162,19 +162,42 @@ fn an_older_state_is_noticed_although_its_first_leader_has_launched_and_died() {
 }
 
 #[test]
+fn an_agent_that_answers_days_and_leaders_later_shows_an_older_state_once() {
+    let mut cluster = with_job("work", Job::default());
+    let export = cluster.records.clone();
+    trigger(&mut cluster, "job");
+    cluster.records = export;
+    cluster.loses_recalls = true;
+    for name in ["web", "api"] {
+        cluster.restart_after(Duration::from_hours(48));
+        cluster.deploy(put(name, service(name, 2, |_| {})));
+        cluster.pass(90);
+    }
+    cluster.loses_recalls = false;
+    cluster.restart_after(Duration::from_secs(1));
+    cluster.pass(30);
+    assert!(cluster.scheduler.state().doubt().is_some());
+    assert_eq!(cluster.workload("job").runs.total, 1);
+
+    for _ in 0..2 {
+        cluster.restart_after(Duration::from_hours(48));
+        cluster.pass(30);
+        assert_eq!(cluster.scheduler.state().restored, None);
+    }
+}
+
+#[test]
 fn leaders_that_launch_before_the_agents_answer_see_no_restore_in_that() {
     let (mut cluster, _) = with_three_later_runs(0);
     cluster.loses_recalls = true;
     for name in ["web", "api"] {
         cluster.restart_after(Duration::from_secs(1));
         cluster.deploy(put(name, service(name, 2, |_| {})));
-        assert!(cluster.scheduler.state().open_takeover.is_some());
     }
     cluster.loses_recalls = false;
     cluster.restart_after(Duration::from_secs(1));
     cluster.pass(60);
-    let state = cluster.scheduler.state();
-    assert_eq!((&state.restored, state.open_takeover), (&None, None));
+    assert_eq!(cluster.scheduler.state().restored, None);
 }
 
 #[test]

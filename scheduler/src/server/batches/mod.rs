@@ -10,12 +10,13 @@ use std::time::Duration;
 use client::cluster::Cluster;
 use daemon::{Batch, BatchActor};
 use extensions::results::{self, Found, Holdings};
-use runtime::{Actor, Context, Declaration, Pid, Placement, Timer};
+use runtime::{Actor, Context, Declaration, Pid, Placement, Timer, local_message};
 use scheduler_api::BatchCall;
 use scheduler_batch::host::{
     Answer, BatchRequest, Call, Config, Effect, FrameworkEvent, Host, Input, PoolKey, Refusal,
     Request,
 };
+use scheduler_core::RecoveryState;
 use scheduler_core::records::{Records, Write};
 use tokio::sync::oneshot;
 use tracing::debug;
@@ -33,6 +34,17 @@ const WRITE_NAME: &str = "store batches";
 
 /// Size of the state from which no batch is added. The rest is for the results of the others, and for services.
 const MAX_STATE_BYTES: u64 = 1_000_000_000;
+
+/// The new state of the scheduler's recovery.
+pub(super) struct RecoveryChanged(pub(super) RecoveryState);
+
+/// A task of a batch whose launch the state lacks.
+pub(super) struct LostLaunch(pub(super) model::TaskId);
+
+local_message!(
+    RecoveryChanged = "scheduler.RecoveryChanged",
+    LostLaunch = "scheduler.LostLaunch"
+);
 
 pub(super) struct Batches {
     /// `None` until the actor's own thread has read the records.
@@ -198,6 +210,12 @@ impl Actor for Batches {
                     batches.feed(Input::Teams(teams), context)
                 },
             )
+            .on_local(
+                "The new state of the scheduler's recovery.",
+                |batches, _, RecoveryChanged(state), context| {
+                    batches.feed(Input::Recovery(state), context)
+                },
+            )
             .on(
                 "The results that an agent keeps.",
                 |batches, from, holdings: Holdings, context| {
@@ -278,6 +296,9 @@ impl BatchActor for Batches {
             }
             Effect::Call(pool, call) => self.call(pool, call, context),
             Effect::ListAgents { max_age } => self.list_agents(max_age, None, context),
+            Effect::LostLaunch(task) => {
+                context.send_local(&context.node().pid(super::leader::NAME), LostLaunch(task))
+            }
             Effect::Review(agent, review) => context.send(&Pid::new(results::ACTOR, agent), review),
             Effect::Survey(agent, survey) => context.send(&Pid::new(results::ACTOR, agent), survey),
         }

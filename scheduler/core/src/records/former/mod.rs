@@ -8,7 +8,7 @@ use extensions::ends::Details;
 use model::TaskId;
 use serde::Deserialize;
 
-use super::{Migration, RESTORED_KEY, RecordError, Records, changes, parse};
+use super::{HEADER_KEY, Migration, RESTORED_KEY, RecordError, Records, changes, parse};
 use crate::state::{Deployment, Failure, Outcome, Stage, State, Workload};
 
 /// Earlier formats stored the outcomes of versions only with their deployments.
@@ -18,7 +18,10 @@ const FIRST_FORMAT_WITH_OUTCOMES: u32 = 5;
 const FIRST_FORMAT_WITH_VOLUMES: u32 = 8;
 
 /// The launches of earlier formats had no notes for agents to remember.
-const FIRST_FORMAT_WITH_REVISION: u32 = 11;
+const FIRST_FORMAT_WITH_NOTES: u32 = 11;
+
+/// Earlier formats knew their launches by a time, the revision.
+const FIRST_FORMAT_WITH_LINEAGE: u32 = 12;
 
 /// Converts a state that was read from records of this format. A leader's first write stores the result.
 pub(super) fn convert(
@@ -27,9 +30,12 @@ pub(super) fn convert(
     records: &Records,
 ) -> Result<(), RecordError> {
     if let Some(restored) = &mut state.restored
-        && format < FIRST_FORMAT_WITH_REVISION
+        && format < FIRST_FORMAT_WITH_NOTES
     {
-        Arc::make_mut(restored).lacks_revision = true;
+        Arc::make_mut(restored).lacks_notes = true;
+    }
+    if format < FIRST_FORMAT_WITH_LINEAGE {
+        add_lineage(state, records)?;
     }
     if format < FIRST_FORMAT_WITH_VOLUMES {
         let former = state.clone();
@@ -40,6 +46,20 @@ pub(super) fn convert(
         }
         let all = former.workloads.keys().cloned().collect();
         state.migration = Migration(changes(&former, state, &all, false).into());
+    }
+    Ok(())
+}
+
+/// Begins the lineage at the revision. During a restore, the later launches must be recalled once more.
+fn add_lineage(state: &mut State, records: &Records) -> Result<(), RecordError> {
+    #[derive(Deserialize)]
+    struct FormerHeader {
+        #[serde(default)]
+        revision: u64,
+    }
+    if let Some(value) = records.get(HEADER_KEY) {
+        let revision = parse::<FormerHeader>(HEADER_KEY, value)?.revision;
+        state.lineage.root = state.doubt().map_or(revision, |doubt| doubt.launched.0);
     }
     Ok(())
 }

@@ -13,7 +13,7 @@ use crate::placement::{
 use crate::plan::Launch;
 use crate::proxy::{PublishedPort, Reports};
 use crate::scheduler::Turn;
-use crate::scheduler::parts::{Agents, Descriptions, Memories, Ports, Routers, Settings, Store};
+use crate::scheduler::parts::{Agents, Descriptions, Ports, Recovery, Routers, Settings, Store};
 use crate::spec::{PodContainer, Spec, variable_prefix};
 use crate::state::{
     Agent, ContainerFiles, ContainerTask, Doubt, Health, Instance, Revision, Run, Shortage,
@@ -27,7 +27,7 @@ pub(crate) struct Launcher<'a> {
     proxies: &'a Reports,
     routers: &'a Routers,
     descriptions: &'a Descriptions,
-    memories: &'a Memories,
+    recovery: &'a Recovery,
     agents: &'a Agents,
 }
 
@@ -43,7 +43,7 @@ impl<'a> Launcher<'a> {
         settings: &'a Settings,
         ports: &'a Ports,
         routers: &'a Routers,
-        (descriptions, memories, agents): (&'a Descriptions, &'a Memories, &'a Agents),
+        (descriptions, recovery, agents): (&'a Descriptions, &'a Recovery, &'a Agents),
     ) -> Self {
         Self {
             store,
@@ -51,7 +51,7 @@ impl<'a> Launcher<'a> {
             proxies: ports.reports(),
             routers,
             descriptions,
-            memories,
+            recovery,
             agents,
         }
     }
@@ -148,7 +148,7 @@ impl<'a> Launcher<'a> {
                 program: task.program_hash(),
                 launches,
             }),
-            ..self.store.record_launch(id_time, turn.now)
+            ..self.store.record_launch(id_time, turn)
         };
         let container = |it: &PodContainer| ContainerTask {
             name: it.name.clone(),
@@ -246,7 +246,7 @@ impl<'a> Launcher<'a> {
             return instance.launches.saturating_add(1);
         }
         let is_certain =
-            self.memories.has_heard(agent) && self.store.doubt().is_none_or(Doubt::is_resolved);
+            self.recovery.has_heard(agent) && self.store.doubt().is_none_or(Doubt::is_resolved);
         let skipped = if is_certain {
             0
         } else {
@@ -255,7 +255,7 @@ impl<'a> Launcher<'a> {
                 self.store.restored.is_some(),
             )
         };
-        let remembered = self.memories.launches_of(name.as_str());
+        let remembered = self.recovery.launches_of(name.as_str());
         remembered
             .max(instance.launches.saturating_add(skipped))
             .saturating_add(1)
@@ -281,7 +281,7 @@ impl<'a> Launcher<'a> {
         }
         // A run would replace the agent's memory of a lost state's run.
         if spec.job().is_some()
-            && (self.memories).owes_answer(known.map_or(agent, |known| &known.agent))
+            && (self.recovery).owes_answer(known.map_or(agent, |known| &known.agent))
         {
             return Err(Shortage::Answer);
         }
@@ -297,7 +297,7 @@ impl<'a> Launcher<'a> {
         instance: Option<&Instance>,
         agent: &Agent,
     ) -> Result<(), Shortage> {
-        if spec.task.has_persistent_volumes() && self.memories.awaits(agent) {
+        if spec.task.has_persistent_volumes() && self.recovery.awaits(agent) {
             return Err(Shortage::Volume);
         }
         let own = spec.task.own_volumes().map(|(volume, _)| {

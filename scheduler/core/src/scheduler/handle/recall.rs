@@ -1,4 +1,4 @@
-//! Corrects the state by the launches that agents remember.
+//! Corrects the state by the launches that agents remember, and follows the agents that have not told.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -11,46 +11,41 @@ use model::AgentId;
 
 use super::ends::TaskEnd;
 use super::{restore, rollouts, runs};
-use crate::scheduler::parts::{Agents, ListState, Memories, Session, Store};
+use crate::scheduler::parts::{Agents, ListState, Presence, Recovery, Session, Store};
 use crate::scheduler::update::Update;
 use crate::scheduler::{ClockStep, Effect, MissingAgents, Turn};
-use crate::state::{Agent, Doubt, Goal, Instance, RunDoubt, Workload};
+use crate::state::{Agent, Doubt, Goal, Instance, RunDoubt, UnheardAgent, Workload};
 use crate::{Name, Timestamp, earlier_releases};
 
 /// Records an agent's answer, and begins a restore if the agent is ahead of the state.
 pub(crate) fn answered(
     store: &mut Store,
     session: &mut Session,
-    memories: &mut Memories,
+    recovery: &mut Recovery,
     agent: SocketAddr,
     mut answer: Recalled,
     turn: &mut Turn<'_, '_>,
 ) {
-    for launch in &answer.launches {
-        store.check_open_takeover(Timestamp(launch.note.revision));
-    }
-    answer
-        .launches
-        .retain(|launch| !store.is_own_launch(&launch.note));
-    let (elected, inherited) = store.takeover();
-    if let Some(latest) = answer
-        .launches
-        .iter()
-        .max_by_key(|launch| launch.note.revision)
-        && let revision = Timestamp(latest.note.revision)
-        && revision > inherited
-    {
-        let sign = format!("task {}", latest.task);
-        // A state that was restored before may have been put back once more.
-        if store
-            .doubt()
-            .is_some_and(|doubt| doubt.began < elected && doubt.began < revision)
-        {
-            restore::begin_again(store, session, sign, turn);
-        } else {
-            restore::notice(store, session, sign, turn);
+    let Some(request) = recovery.request(agent, store) else {
+        return;
+    };
+    answer.launches.retain(|launch| request.wants(launch));
+    for Launch { note, task, .. } in &answer.launches {
+        if store.lineage.contains(note) {
+            continue;
         }
-        store.raise_revision(revision);
+        // A state that was restored before may have been put back once more.
+        let known = store.doubt().map(|doubt| doubt.lost.last_of(note.leader));
+        if known.is_none_or(|last| last.is_none() && !store.term.has_begun_restore) {
+            restore::begin_again(store, session, format!("task {task}"), turn);
+        }
+        if known.flatten() < Some(note.number)
+            && let Some(doubt) = store
+                .restored_mut()
+                .and_then(|restored| restored.doubt.as_mut())
+        {
+            doubt.lost.add(note.leader, note.number);
+        }
     }
     for writer in answer
         .launches
@@ -60,8 +55,8 @@ pub(crate) fn answered(
         note_writer(store, writer);
     }
     let is_known = |launch: &Launch| store.find_task(&launch.task).is_some();
-    memories.record(agent, answer, is_known, turn.env.now);
-    if store.doubt().is_some_and(Doubt::is_open) && !memories.is_asking() {
+    recovery.record(agent, answer, is_known, turn.env.now);
+    if store.doubt().is_some_and(Doubt::is_open) && !recovery.awaits_answers() {
         turn.effects.push(Effect::ListMissingAgents);
     }
 }
@@ -96,17 +91,17 @@ fn note_writer(store: &mut Store, writer: &Writer) -> Option<()> {
 /// Returns an update as it counts, or `None` if the master must be asked again later.
 ///
 /// The master knows little of an attempt whose end a lost state has acknowledged. So its agent's memory decides.
-pub(crate) fn correct(store: &Store, memories: &mut Memories, update: &Update) -> Option<Update> {
+pub(crate) fn correct(store: &Store, recovery: &mut Recovery, update: &Update) -> Option<Update> {
     let is_inferred =
         update.has_ended() && update.uuid.is_none() && store.is_unconfirmed(&update.task_id);
     let found = store.find_task(&update.task_id).filter(|_| is_inferred);
     let Some((_, attempt)) = found.filter(|(_, instance)| instance.run.is_some()) else {
         return Some(update.clone());
     };
-    if let Some(end) = memories.end_of(&update.task_id) {
+    if let Some(end) = recovery.end_of(&update.task_id) {
         return Some(from_memory(&attempt, end.clone()));
     }
-    (!memories.await_machine(&attempt.agent)).then(|| update.clone())
+    (!recovery.await_machine(&attempt.agent)).then(|| update.clone())
 }
 
 fn from_memory(attempt: &Instance, end: TaskStatus) -> Update {
@@ -120,8 +115,11 @@ fn from_memory(attempt: &Instance, end: TaskStatus) -> Update {
 }
 
 /// Takes over the attempts that agents have told, and that the state doesn't know.
-pub(crate) fn take_over_runs(store: &mut Store, memories: &mut Memories, turn: &mut Turn<'_, '_>) {
-    let news = memories.take_news();
+pub(crate) fn take_over_runs(store: &mut Store, recovery: &mut Recovery, turn: &mut Turn<'_, '_>) {
+    if recovery.state(store).is_asking() {
+        return;
+    }
+    let news = recovery.take_news();
     if news.is_empty() || store.doubt().is_none() {
         return;
     }
@@ -143,9 +141,8 @@ fn take_over(
     let name: Name = note.job.parse().ok()?;
     let workload = store.workload(&name)?.clone();
     let job = workload.spec().job()?;
-    let revision = Timestamp(launch.note.revision);
-    let index = store.edit(&name)?.runs.take_over(job, note, revision);
-    let launched = revision.min(turn.now);
+    let index = store.edit(&name)?.runs.take_over(job, note);
+    let launched = Timestamp(launch.arrived).min(turn.now);
     rollouts::follow_runs(store, &workload);
     let runs = &mut store.edit(&name)?.runs;
     let is_latest = !runs.has_later_launch(note.number);
@@ -193,43 +190,67 @@ fn take_over(
     Some(())
 }
 
-/// Lists the agents that have not told what they have run, and notes those that never will.
+/// Brings the list of the unheard agents up to date, and ends the time for their answers when none is expected.
 pub(crate) fn review_unheard(
     store: &mut Store,
-    agents: &Agents,
-    memories: &Memories,
+    (session, agents, recovery): (&mut Session, &Agents, &mut Recovery),
     missing: &MissingAgents,
+    turn: &mut Turn<'_, '_>,
 ) {
-    let Some(mut doubt) = store.doubt().filter(|_| !memories.is_asking()).cloned() else {
+    let Some(mut doubt) = store.doubt().cloned() else {
         return;
     };
-    if doubt.unheard.is_none() {
-        doubt.has_lost_agent |=
-            memories.is_refused() || missing.gone.values().any(|since| *since > doubt.revision);
-        if doubt.lacks_notes || agents.all().any(|known| memories.has_gap(&known.agent)) {
+    let is_looking = (store.restored.iter()).any(|restored| restored.is_looking(turn.now));
+    let (mut has_returned, mut expects_answer) = (false, recovery.awaits_answers());
+    let unheard = doubt
+        .unheard
+        .get_or_insert_with(|| all_agents(agents, missing));
+    unheard.retain(|id, agent| {
+        let known = agents.get(id);
+        // An agent that is no longer listed is unreachable, which proves nothing about its tasks.
+        let is_there = known.is_some_and(|known| known.presence != Presence::Away);
+        let is_gone = missing.gone.contains_key(id) || agents.has_successor(id);
+        if agent.is_absent && (is_there || is_gone || !is_looking) {
+            (agent.is_absent, has_returned) = (false, true);
+        }
+        doubt.has_lost_agent |= is_gone;
+        expects_answer |= known.is_some_and(|known| recovery.expects(known, turn.env.now));
+        let has_told = known.is_some_and(|known| recovery.has_heard(&known.agent));
+        !is_gone && (agent.is_absent || !has_told)
+    });
+    if has_returned {
+        turn.reconcile_all();
+        session.await_reports(turn.now);
+    }
+    if !doubt.has_asked && !expects_answer {
+        doubt.has_asked = true;
+        // Nothing else tells whether a gone agent was still there at the time of the state.
+        let was_there = |gone: &Timestamp| *gone > doubt.launched;
+        doubt.has_lost_agent |= recovery.is_refused() || missing.gone.values().any(was_there);
+        if doubt.lacks_notes || agents.all().any(|known| recovery.has_gap(&known.agent)) {
             skip_lost_numbers(store);
         }
     }
-    let unheard = doubt
-        .unheard
-        .get_or_insert_with(|| all_hosts(agents, missing));
-    unheard.retain(|id, _| {
-        agents
-            .get(id)
-            .is_none_or(|known| !memories.has_heard(&known.agent))
-    });
-    let count = unheard.len();
-    unheard.retain(|id, _| !missing.gone.contains_key(id) && !agents.has_successor(id));
-    doubt.has_lost_agent |= unheard.len() < count;
     set_doubt(store, doubt);
+    // The next input may ask for the number of a run.
+    take_over_runs(store, recovery, turn);
 }
 
-fn all_hosts(agents: &Agents, missing: &MissingAgents) -> BTreeMap<AgentId, String> {
-    let listed = agents
-        .all()
-        .filter(|_| agents.list_state() == ListState::Available);
-    let listed = listed.map(|known| (known.agent.id.clone(), known.agent.host.clone()));
-    listed.chain(missing.unreachable.clone()).collect()
+fn all_agents(agents: &Agents, missing: &MissingAgents) -> BTreeMap<AgentId, UnheardAgent> {
+    let entry = |id: &AgentId, host: &String, is_absent| {
+        let host = host.clone();
+        (id.clone(), UnheardAgent { host, is_absent })
+    };
+    let listed = (agents.all()).filter(|_| agents.list_state() == ListState::Available);
+    let listed = listed.map(|known| {
+        entry(
+            &known.agent.id,
+            &known.agent.host,
+            known.presence == Presence::Away,
+        )
+    });
+    let unreachable = (missing.unreachable.iter()).map(|(id, host)| entry(id, host, true));
+    listed.chain(unreachable).collect()
 }
 
 fn skip_lost_numbers(store: &mut Store) {
@@ -248,18 +269,9 @@ fn skip_lost_numbers(store: &mut Store) {
 
 /// Gives up the doubt's agents, since the lost state may have gone on as another framework.
 pub(crate) fn framework_removed(store: &mut Store) {
-    if let Some(doubt) = store
-        .doubt()
-        .filter(|doubt| doubt.unheard.is_none())
-        .cloned()
-    {
-        set_doubt(
-            store,
-            Doubt {
-                has_lost_agent: true,
-                ..doubt
-            },
-        );
+    if let Some(mut doubt) = store.doubt().filter(|doubt| !doubt.has_asked).cloned() {
+        doubt.has_lost_agent = true;
+        set_doubt(store, doubt);
     }
 }
 

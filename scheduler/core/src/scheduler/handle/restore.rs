@@ -16,9 +16,9 @@ use model::{AgentId, Role, TaskId};
 use super::{volume_mounts, volume_moves};
 use crate::Timestamp;
 use crate::event::Event;
-use crate::scheduler::parts::{Agents, KnownAgent, LaunchQueue, Presence, Session, Store};
+use crate::scheduler::parts::{Agents, KnownAgent, LaunchQueue, Session, Store};
 use crate::scheduler::update::Update;
-use crate::scheduler::{Effect, MissingAgents, TaskRef, Turn};
+use crate::scheduler::{Effect, TaskRef, Turn};
 use crate::spec::Service;
 use crate::state::{
     Doubt, Instance, Obstacle, Phase, Restored, UnknownVolume, VolumeName, Workload, instance_of,
@@ -39,7 +39,7 @@ pub(crate) fn check_before_offers(
     let mut services = queue
         .iter()
         .filter_map(|(_, it)| it.revision.spec.service());
-    let is_first = session.awaits_agents() && !store.has_launched();
+    let is_first = session.awaits_agents() && store.term.leader.is_none();
     if (is_first || services.any(Service::is_singleton)) && session.take_recheck(turn.now) {
         turn.reconcile_all();
     }
@@ -59,21 +59,19 @@ pub(crate) fn begin_if_marked(store: &mut Store) {
 
 /// Puts all in doubt that a lost state may have changed.
 fn begin(store: &mut Store, mut restored: Restored) {
-    let (began, revision) = store.takeover();
     let doubt = Doubt {
-        revision,
-        version: store.inherited_version(),
-        began,
-        lacks_notes: restored.lacks_revision,
-        ..Doubt::default()
+        lost: restored.doubt.take().unwrap_or_default().lost,
+        lacks_notes: restored.lacks_notes,
+        ..store.term.doubt.clone()
     };
+    store.term.has_begun_restore = true;
     for (name, workload) in store.workloads.clone() {
         if let Some((job, edited)) = workload.spec().job().zip(store.edit(&name)) {
             edited.runs.is_parent_in_doubt = true;
             edited.runs.mark_doubtful(job, &doubt, 0);
         }
     }
-    (restored.until, restored.absent, restored.doubt) = (None, None, Some(doubt));
+    (restored.until, restored.doubt) = (None, Some(doubt));
     store.set_restored(Some(restored));
     for volume in store.moving_volumes() {
         volume_moves::forget(store, &volume);
@@ -132,7 +130,7 @@ pub(super) fn note_unknown_task(
 }
 
 /// Begins a restore, unless one is under way, because a task or a volume has shown the state to be out of date.
-pub(super) fn notice(
+pub(crate) fn notice(
     store: &mut Store,
     session: &mut Session,
     sign: String,
@@ -175,35 +173,9 @@ fn update_owners(store: &mut Store, task: &TaskId, now: Timestamp) {
     }
 }
 
-/// Records the agents that are away or unreachable at a restore, since any of them may have tasks of the lost state.
-/// Stops waiting for those that are gone.
-pub(crate) fn review_missing_agents(store: &mut Store, agents: &Agents, missing: &MissingAgents) {
-    let Some(restored) = &store.restored else {
-        return;
-    };
-    let mut absent = restored.absent.clone().unwrap_or_else(|| {
-        let away = agents
-            .all()
-            .filter(|known| known.presence == Presence::Away);
-        let away = away.map(|known| (known.agent.id.clone(), known.agent.host.clone()));
-        away.chain(missing.unreachable.clone()).collect()
-    });
-    absent.retain(|id, _| !agents.has_successor(id) && !missing.gone.contains_key(id));
-    if restored.absent.as_ref() != Some(&absent)
-        && let Some(restored) = store.restored_mut()
-    {
-        restored.absent = Some(absent);
-    }
-}
-
-/// Asks for the tasks of the absent agents that have returned, and stops waiting for those agents.
-pub(crate) fn review_absent_agents(
-    store: &mut Store,
-    session: &mut Session,
-    agents: &Agents,
-    turn: &mut Turn<'_, '_>,
-) {
-    let Some(restored) = &store.restored else {
+/// Follows a new list of agents during a restore.
+pub(crate) fn agents_listed(store: &Store, agents: &Agents, turn: &mut Turn<'_, '_>) {
+    let Some(doubt) = store.doubt() else {
         return;
     };
     // The master doesn't report a task whose end the lost state has acknowledged, even when its agent returns.
@@ -214,27 +186,8 @@ pub(crate) fn review_absent_agents(
     let returned = tasks
         .filter(|task| task.phase == Phase::Unreachable && agents.active(&task.agent.id).is_some());
     turn.reconcile(returned.flat_map(TaskRef::of).collect());
-    let has_absent = restored
-        .absent
-        .as_ref()
-        .is_none_or(|absent| !absent.is_empty());
-    if has_absent || store.doubt().is_some_and(Doubt::is_open) {
+    if doubt.is_open() {
         turn.effects.push(Effect::ListMissingAgents);
-    }
-    let Some(mut absent) = restored.absent.clone() else {
-        return;
-    };
-    let before = absent.len();
-    // An agent that is no longer listed is unreachable, which proves nothing about its tasks.
-    let is_away = |it: &KnownAgent| it.presence == Presence::Away;
-    absent.retain(|id, _| restored.is_looking(turn.now) && agents.get(id).is_none_or(is_away));
-    absent.retain(|id, _| !agents.has_successor(id));
-    if absent.len() < before {
-        turn.reconcile_all();
-        session.await_reports(turn.now);
-        if let Some(restored) = store.restored_mut() {
-            restored.absent = Some(absent);
-        }
     }
 }
 

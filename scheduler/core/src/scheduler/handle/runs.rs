@@ -50,7 +50,7 @@ pub(crate) fn advance(
 
 /// Returns the held runs of a job that no agent will tell about, or whose place the next run takes.
 fn runs_beyond_recall(store: &Store, agents: &Agents, name: &Name, now: Timestamp) -> Vec<u64> {
-    let doubt = store.doubt().filter(|doubt| doubt.unheard.is_some());
+    let doubt = store.doubt().filter(|doubt| doubt.has_asked);
     let workload = store.workload(name);
     let Some(((doubt, workload), job)) = doubt
         .zip(workload)
@@ -250,7 +250,7 @@ pub(crate) fn announce_end(
 /// Returns the runs of a job, if it may have another one.
 fn with_room<'a>(store: &'a mut Store, name: &Name) -> Result<&'a mut Runs, Refusal> {
     // The run would get the number of a lost one.
-    if store.doubt().is_some_and(|doubt| doubt.unheard.is_none()) {
+    if store.doubt().is_some_and(|doubt| !doubt.has_asked) {
         let message = "the scheduler is asking the agents what has run since its backup. Try again in a minute";
         return Err(Refusal::Unavailable(message.to_owned()));
     }

@@ -7,7 +7,7 @@ pub(super) mod pinning;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::parts::{
-    Agents, Descriptions, ListState, Memories, Ports, Presence, Routers, Session, Settings, Store,
+    Agents, Descriptions, ListState, Ports, Presence, Recovery, Routers, Session, Settings, Store,
 };
 use crate::placement::Constraints;
 use crate::plan::{PortFacts, Situation, Unknown, Wait};
@@ -20,7 +20,7 @@ use fit::Fit;
 pub(super) fn gather<'a>(
     fit: &Fit<'a>,
     store: &'a Store,
-    (session, memories): (&Session, &Memories),
+    (session, recovery): (&Session, &Recovery),
     settings: &'a Settings,
     (ports, routers, descriptions): (&'a Ports, &'a Routers, &Descriptions),
     wait: Option<Wait>,
@@ -76,7 +76,7 @@ pub(super) fn gather<'a>(
         pinning,
         volume_obstacles: obstacles.collect(),
         unknown: Unknown {
-            is_asking: memories.is_asking(),
+            is_asking: recovery.state(store).is_asking(),
             ..unknown(store, fit, session, now)
         },
         ports: PortFacts {

@@ -46,8 +46,10 @@ pub(crate) fn gather<'a>(
     let tasks = store
         .workloads_in(name.group())
         .flat_map(|it| it.tasks().map(|task| (&it.name, task)));
-    let is_ending =
-        |task: &Instance| task.goal != Goal::Run && copies.iter().any(|it| task.mounts(&it.id));
+    let is_ending = |task: &Instance| {
+        let mut all_copies = shared().flat_map(|volume| &volume.copies);
+        task.goal != Goal::Run && all_copies.any(|copy| task.mounts(&copy.id))
+    };
     let external =
         (task.group_volumes()).filter(|volume| task.external_volumes.contains(volume.name));
     let mut external = external.filter_map(|volume| VolumeName::in_group_of(name, volume.name));
@@ -88,7 +90,7 @@ fn against_restored(
     if let Some(id) = open.find_map(|it| restored.copy_for(&it)) {
         return Some(Obstacle::UnknownVolume(id.clone()));
     }
-    if restored.absent.is_none() {
+    if !restored.has_listed_agents() {
         return Some(Obstacle::Unconfirmed);
     }
     let absent = restored.absent_hosts().next().filter(|_| creates);

@@ -4,8 +4,8 @@
 //! be written and what has [`Changed`].
 
 mod ended_tasks;
+mod launches;
 mod references;
-mod task_ids;
 mod tasks;
 mod volumes;
 
@@ -47,7 +47,7 @@ pub(crate) struct Store {
     /// The tasks that have not ended.
     tasks: BTreeMap<TaskId, tasks::TaskEntry>,
     references: references::References,
-    launch_times: task_ids::LaunchTimes,
+    pub(crate) term: launches::Term,
     ended_tasks: ended_tasks::EndedTasks,
     /// The instances with volumes whose latest task this leader has launched or seen running.
     seen_instances: BTreeSet<InstanceId>,
@@ -67,7 +67,7 @@ impl Store {
         let mut store = Self {
             state: state.clone(),
             written: state.clone(),
-            launch_times: task_ids::LaunchTimes::new(&state, now),
+            term: launches::Term::new(&state, now),
             ended_tasks: ended_tasks::EndedTasks::new(&state),
             ..Self::default()
         };
@@ -220,6 +220,9 @@ impl Store {
 
     /// Begins a restore, or ends it with `None`.
     pub(crate) fn set_restored(&mut self, restored: Option<Restored>) {
+        if let Some(doubt) = self.doubt().filter(|_| restored.is_none()).cloned() {
+            self.state.lineage.merge(&doubt.lost);
+        }
         self.state.restored = restored.map(Arc::new);
         self.changes.insert(Changed::Restore);
     }
@@ -255,7 +258,8 @@ impl Store {
 
     pub(crate) fn shift(&mut self, step: ClockStep) {
         self.shift_records(step);
-        self.launch_times.clock_stepped(self.state.launched);
+        // The times up to the latest launch may come again.
+        self.term.ids_used_until = self.term.ids_used_until.max(Timestamp(self.launched.0 + 1));
         for entry in self.tasks.values_mut() {
             entry.last_call = step.apply(entry.last_call);
         }
@@ -267,10 +271,7 @@ impl Store {
             .uptime
             .times_mut()
             .for_each(|it| step.move_past(it));
-        step.move_past(&mut self.launch_times.elected);
-        if let Some(open) = &mut self.state.open_takeover {
-            step.move_past(&mut open.elected);
-        }
+        step.move_past(&mut self.term.doubt.began);
         if self.doubt().is_some()
             && let Some(doubt) = self
                 .restored_mut()

@@ -1,7 +1,13 @@
-//! The launches that agents remember, as far as they have told this leader.
+//! A new leader finds out whether its state is the latest one, for services, jobs and batches.
 //!
-//! A new leader can't tell whether its state is the latest one. So it asks each agent that is there, once, and starts no
-//! run before they have answered. One that stays silent gets no run. Only after a restore does it wait for absent agents, and briefly.
+//! **Invariant:** each launch that an agent remembers is in the state's lineage, or else the state counts as restored. No
+//! run starts before the agents that are there have had their time to answer, and none on an agent that has not answered.
+//!
+//! For example, leader A has made 40 launches when a backup is taken, and goes on to 50. Leader B makes those up to 55.
+//! The backup, whose lineage is `A: 40`, is put back. Leader C launches 41 to 70, and stores `A: 40, C: 70`. An agent that
+//! answers only then, even to a later leader, names `A: 47` or `B: 55`. Neither is in the lineage, so the state is old.
+//!
+//! `handle/recall.rs` draws the consequences, and `state/doubt.rs` has what must outlive this leader.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem;
@@ -13,10 +19,10 @@ use extensions::launches::{Launch, Recall, Recalled};
 use messages::v1::TaskStatus;
 use model::{AgentId, FrameworkId, TaskId};
 
-use super::{Agents, ListState, Presence};
+use super::{Agents, KnownAgent, ListState, Presence, Store};
 use crate::Timestamp;
 use crate::scheduler::{Changed, Effect, Timer, Turn};
-use crate::state::{Agent, Doubt, State};
+use crate::state::Agent;
 
 const INTERVALS: Intervals = Intervals {
     first_retry: Duration::from_millis(500),
@@ -33,22 +39,46 @@ const RETURN_TIME: Duration = Duration::from_secs(60);
 /// Maximum number of agents whose first answer is awaited at a time.
 const MAX_AWAITED: usize = 512;
 
+/// A leader's knowledge about its state.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum RecoveryState {
+    /// The agents that are there have not all answered. No run starts.
+    #[default]
+    Checking,
+    /// Nothing shows that the state is old. Nobody waits for an absent agent.
+    Current,
+    /// The state is old, and its agents get a minute to return and answer. No run and no command of a batch starts.
+    Restoring,
+    /// The state has taken over what the agents have told. Only the runs in doubt wait for the others.
+    Restored,
+}
+
+impl RecoveryState {
+    /// Returns whether answers are expected that may show a run to have started.
+    pub const fn is_asking(self) -> bool {
+        matches!(self, Self::Checking | Self::Restoring)
+    }
+
+    /// Returns whether the state is known to be old.
+    pub const fn is_old(self) -> bool {
+        matches!(self, Self::Restoring | Self::Restored)
+    }
+}
+
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Memories {
+pub(crate) struct Recovery {
     /// The framework of the inherited state. `None` if there is nothing to ask, or no way to.
     framework: Option<FrameworkId>,
-    /// The launches after this revision are wanted.
-    after: Timestamp,
+    /// The latest time in the IDs of the inherited tasks.
+    launched: Timestamp,
     /// The attempts that the inherited state has not seen end, by their agents.
     attempts: BTreeMap<AgentId, BTreeSet<TaskId>>,
     /// The IDs of those agents by their addresses. An agent that gets a new ID keeps its memory.
     former_ids: BTreeMap<SocketAddr, BTreeSet<AgentId>>,
     /// The time of the first list of agents.
     first_list: Option<Duration>,
-    /// The listed agents that have not answered. Empty after [`RETURN_TIME`].
-    expected: BTreeSet<AgentId>,
-    /// Whether the state is known to be old, and has not settled which agents are missing.
-    is_restoring: bool,
+    /// The state that plans and batches were last told.
+    published: Option<RecoveryState>,
     /// Whether the master doesn't list its agents, so that not all can be asked.
     is_refused: bool,
     agents: BTreeMap<SocketAddr, Asked>,
@@ -76,8 +106,8 @@ struct Asked {
     complete_since: Option<Timestamp>,
 }
 
-impl Memories {
-    pub(crate) fn new(state: &State) -> Self {
+impl Recovery {
+    pub(crate) fn new(state: &Store) -> Self {
         let mut attempts = BTreeMap::<_, BTreeSet<_>>::new();
         let mut former_ids = BTreeMap::<_, BTreeSet<_>>::new();
         for job in state.jobs() {
@@ -97,12 +127,9 @@ impl Memories {
                 attempts.entry(agent).or_default().insert(task);
             }
         }
-        let inherited = state
-            .open_takeover
-            .map_or(state.revision, |open| open.revision);
         Self {
             framework: state.framework_id.clone(),
-            after: state.doubt().map_or(inherited, |doubt| doubt.revision),
+            launched: state.doubt().map_or(state.launched, |doubt| doubt.launched),
             attempts,
             former_ids,
             ..Self::default()
@@ -113,24 +140,36 @@ impl Memories {
         self.framework.is_some() && self.first_list.is_none()
     }
 
-    /// Returns whether answers are expected that may show a run to have started.
-    pub(crate) fn is_asking(&self) -> bool {
-        self.wants_list()
-            || !self.awaited.is_empty()
-            || !self.queued.is_empty()
-            || (self.is_restoring && !self.expected.is_empty())
-    }
-
-    /// Returns whether all listed agents have answered, or have had [`RETURN_TIME`] for that.
-    pub(crate) fn is_complete(&self) -> bool {
-        self.framework.is_none() || (!self.is_asking() && self.expected.is_empty())
-    }
-
-    pub(crate) fn note_doubt(&mut self, doubt: Option<&Doubt>) {
-        let is_restoring = doubt.is_some_and(|doubt| doubt.unheard.is_none());
-        if mem::replace(&mut self.is_restoring, is_restoring) != is_restoring {
-            self.changes.insert(Changed::Memories);
+    pub(crate) fn state(&self, store: &Store) -> RecoveryState {
+        match (store.doubt(), self.awaits_answers()) {
+            (None, true) => RecoveryState::Checking,
+            (None, false) => RecoveryState::Current,
+            (Some(doubt), false) if doubt.has_asked => RecoveryState::Restored,
+            (Some(_), _) => RecoveryState::Restoring,
         }
+    }
+
+    /// Tells the plans and the batches of a new state.
+    pub(crate) fn publish(&mut self, store: &Store, turn: &mut Turn<'_, '_>) {
+        let state = self.state(store);
+        if self.published.replace(state) != Some(state) {
+            self.changes.insert(Changed::Recovery);
+            turn.effects.push(Effect::Recovery(state));
+        }
+    }
+
+    /// Returns whether an agent that is there may still answer in time.
+    pub(crate) fn awaits_answers(&self) -> bool {
+        self.wants_list() || !self.awaited.is_empty() || !self.queued.is_empty()
+    }
+
+    /// Returns whether a restore should wait for a listed agent. A new master lists no address before the agent's return.
+    pub(crate) fn expects(&self, known: &KnownAgent, now: Duration) -> bool {
+        self.first_list
+            .is_none_or(|first| now < first + RETURN_TIME)
+            && (known.presence == Presence::Away || known.agent.daemon().is_some())
+            && may_answer(&known.agent)
+            && !self.has_answered(&known.agent)
     }
 
     pub(crate) fn is_refused(&self) -> bool {
@@ -157,7 +196,7 @@ impl Memories {
     /// Returns whether an agent has told all that it has launched for a state after the inherited one.
     pub(crate) fn has_heard(&self, agent: &Agent) -> bool {
         let complete_since = self.asked(agent).and_then(|asked| asked.complete_since);
-        complete_since.is_some_and(|since| since <= self.after)
+        complete_since.is_some_and(|since| since <= self.launched)
     }
 
     /// Returns whether an agent is there, and is silent or remembers too little.
@@ -195,19 +234,7 @@ impl Memories {
 
     /// Asks the agents of a new list that have not been asked, and stops asking those that have left.
     pub(crate) fn agents_listed(&mut self, agents: &Agents, now: Duration) {
-        let was_asking = self.is_asking();
-        let is_early = now < *self.first_list.get_or_insert(now) + RETURN_TIME;
-        // A new master lists no address for an agent that has not returned.
-        let listed = agents
-            .all()
-            .filter(|known| known.presence == Presence::Away || known.agent.daemon().is_some());
-        let listed = listed.map(|known| &*known.agent);
-        let expected =
-            listed.filter(|agent| is_early && may_answer(agent) && !self.has_answered(agent));
-        self.expected = expected.map(|agent| agent.id.clone()).collect();
-        if was_asking != self.is_asking() {
-            self.changes.insert(Changed::Memories);
-        }
+        self.first_list.get_or_insert(now);
         self.is_refused = agents.list_state() == ListState::Refused;
         for known in agents
             .all()
@@ -240,7 +267,7 @@ impl Memories {
             };
             self.agents.insert(address, asked);
             self.queued.push_back(address);
-            self.changes.insert(Changed::Memories);
+            self.changes.insert(Changed::Recovery);
         }
     }
 
@@ -260,7 +287,6 @@ impl Memories {
             .iter()
             .any(|launch| launch.is_running() && !is_known(launch));
         asked.exchange.record_answer();
-        self.expected.remove(&asked.agent);
         asked
             .exchange
             .ask_at(must_poll.then_some(now + POLL_INTERVAL));
@@ -278,15 +304,12 @@ impl Memories {
         }
         self.awaited.remove(&address);
         self.due.insert(address);
-        self.changes.insert(Changed::Memories);
+        self.changes.insert(Changed::Recovery);
     }
 
-    /// Takes the attempts that agents have told, in the order of their launches. Returns none while more are expected.
+    /// Takes the attempts that agents have told, in the order of their launches.
     pub(crate) fn take_news(&mut self) -> Vec<(Launch, String)> {
-        if self.is_asking() {
-            return Vec::new();
-        }
-        self.news.sort_by_key(|(launch, _)| launch.note.revision);
+        self.news.sort_by_key(|(launch, _)| launch.note.number);
         mem::take(&mut self.news)
     }
 
@@ -295,13 +318,26 @@ impl Memories {
         let asked = self.agents.get_mut(&address);
         if asked.is_some_and(|asked| asked.exchange.check_timeout(now)) {
             self.awaited.remove(&address);
-            self.changes.insert(Changed::Memories);
+            self.changes.insert(Changed::Recovery);
         }
         self.due.insert(address);
     }
 
+    /// Returns the request for the agent at an address.
+    pub(crate) fn request(&self, address: SocketAddr, store: &Store) -> Option<Recall> {
+        let ids = self.former_ids.get(&address).into_iter().flatten();
+        let ids = ids.chain([&self.agents.get(&address)?.agent]);
+        let attempts = ids.filter_map(|id| self.attempts.get(id));
+        Some(Recall {
+            framework: self.framework.clone()?,
+            after: store.lineage.root,
+            lineage: store.lineage.clone(),
+            tasks: attempts.flatten().cloned().collect(),
+        })
+    }
+
     /// Sends the requests that are due.
-    pub(crate) fn send(&mut self, turn: &mut Turn<'_, '_>) {
+    pub(crate) fn send(&mut self, store: &Store, turn: &mut Turn<'_, '_>) {
         while self.awaited.len() < MAX_AWAITED
             && let Some(address) = self.queued.pop_front()
         {
@@ -314,24 +350,14 @@ impl Memories {
             }
         }
         for address in mem::take(&mut self.due) {
-            let Some((asked, framework)) =
-                self.agents.get_mut(&address).zip(self.framework.as_ref())
-            else {
+            let Some(asked) = self.agents.get_mut(&address) else {
                 continue;
             };
-            if asked.exchange.take_due(turn.env.now) {
-                let ids = self.former_ids.get(&address).into_iter().flatten();
-                let attempts = ids
-                    .chain([&asked.agent])
-                    .filter_map(|id| self.attempts.get(id));
-                let request = Recall {
-                    framework: framework.clone(),
-                    after: self.after.0,
-                    tasks: attempts.flatten().cloned().collect(),
-                };
-                turn.effects.push(Effect::Recall(address, request));
-            }
+            let is_due = asked.exchange.take_due(turn.env.now);
             turn.wake_at(Timer::Recall(address), asked.exchange.next_time());
+            let request = is_due.then(|| self.request(address, store)).flatten();
+            turn.effects
+                .extend(request.map(|request| Effect::Recall(address, request)));
         }
     }
 
