@@ -13,7 +13,7 @@ pub(crate) struct Pinning<'a> {
     pub(crate) agent: Option<&'a Agent>,
     /// The current copies of those volumes that exist.
     pub(crate) copies: Vec<&'a VolumeId>,
-    /// The tasks on these copies that are being stopped, each with its workload.
+    /// The tasks on these copies or on former ones that are being stopped, each with its workload.
     pub(crate) ending: Vec<(&'a Name, &'a Instance)>,
     /// The reason why no task may be launched.
     pub(crate) hold: Option<Obstacle>,
@@ -84,7 +84,13 @@ impl Pinning<'_> {
     fn predecessor_of(&self, instance: Option<&Instance>) -> Option<&Name> {
         let is_new = |copy: &VolumeId| instance.is_none_or(|it| !it.mounts(copy));
         let has_new = |task: &Instance| self.copies.iter().any(|it| task.mounts(it) && is_new(it));
-        self.ending.iter().find(|it| has_new(it.1)).map(|it| it.0)
+        // One on an abandoned copy is awaited only while its agent may return.
+        let has_former = |task: &Instance| {
+            task.phase != Phase::Unreachable && !self.copies.iter().any(|copy| task.mounts(copy))
+        };
+        let mut ending = self.ending.iter();
+        let (name, _) = ending.find(|(_, task)| has_new(task) || has_former(task))?;
+        Some(name)
     }
 }
 

@@ -184,9 +184,7 @@ fn an_unknown_old_copy_does_not_hold_up_a_service_whose_tasks_were_adopted() {
     assert_eq!((mounted(cluster), copies(cluster)), ([new].into(), 2));
 }
 
-/// A known failure: see tests/sim/known-failures.json.
 #[test]
-#[should_panic(expected = "the consumer has no room")]
 fn a_move_does_not_finish_after_its_destination_has_lost_a_consumers_reservation() {
     let cluster = &mut Cluster::new(2);
     cluster.deploy(on("a0", consumer("x", 1, &["a"])));

@@ -450,9 +450,7 @@ fn all_consumers_give_up_a_lost_agent_together_and_its_copy_stays() {
     }
 }
 
-/// A known failure: see tests/sim/known-failures.json.
 #[test]
-#[should_panic(expected = "consumers run on two copies")]
 fn a_job_waits_for_the_tasks_on_an_abandoned_copy_while_their_agent_may_return() {
     let cluster = &mut Cluster::new(2);
     let dump = put("shop/dump", with(job("slow", Job::default()), &["a"]));

@@ -19,6 +19,9 @@ use crate::state::{CopyState, Owner, Shortage, Volume, VolumeCopy, VolumeName, W
 /// Time for which a move claims room on a full destination, where batches may make way.
 const ROOM_TIMEOUT: Duration = Duration::from_secs(20);
 
+/// Time after the creation of a copy from which the master's list must show it.
+const CREATION_TIME: Duration = Duration::from_secs(2);
+
 /// Volumes whose incoming copies are created together: those of an instance, or one of a group.
 pub(super) struct Cargo {
     pub(super) volumes: Vec<Arc<Volume>>,
@@ -186,6 +189,31 @@ impl Cargo {
         }
         constraints
     }
+}
+
+/// Returns a reason if the destination of an instance has restarted before it has stored the instance's reservation.
+pub(super) fn lost_reservation(store: &Store, agents: &Agents, volume: &Volume) -> Option<String> {
+    let copy = volume
+        .being_filled()
+        .filter(|copy| agents.listed() > copy.since + CREATION_TIME)?;
+    let (workload, _) = store.instance_of(&volume.name.owner)?;
+    let known = agents
+        .active(&copy.agent.id)
+        .filter(|known| known.resources.is_some())?;
+    let siblings = store.owned_by(volume.name.owner.clone());
+    let ids: Vec<_> = siblings
+        .filter_map(|sibling| Some(sibling.incoming()?.id.as_str()))
+        .collect();
+    let cpus = known.total().filter(|resource| resource.name() == "cpus");
+    let is_reserved = cpus.filter_map(volume_of).any(|id| ids.contains(&id));
+    let needs_cpus =
+        workload.spec().service().is_some() && workload.spec().task.total_resources().cpus > 0.0;
+    (needs_cpus && !is_reserved).then(|| {
+        format!(
+            "{} has lost the room for '{}'. Begin the move again",
+            copy.agent.host, workload.name
+        )
+    })
 }
 
 fn add_volume(task: &mut Task, path: String, megabytes: Option<u64>) {

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use model::AgentId;
 
-use super::destinations::Cargo;
+use super::destinations::{Cargo, lost_reservation};
 use super::imports::check_out_of_reach;
 use super::stops;
 use super::volume_requests::{abandon, tasks_on};
@@ -66,6 +66,7 @@ impl VolumeMover<'_> {
             MoveStep::Stop(id) => {
                 self.check_complete(&volume, &moving, &id)?;
                 moving.iter().for_each(|it| self.stop(it, turn));
+                self.agents.expire_list(turn.now);
                 id
             }
             MoveStep::Finish(id) => {
@@ -277,7 +278,7 @@ impl VolumeMover<'_> {
         }
     }
 
-    /// Refuses the moves for which a new list of agents shows no room.
+    /// Refuses the moves for which a new list of agents shows no room, or no longer the room that they have reserved.
     pub(crate) fn agents_listed(&mut self, now: Timestamp) {
         if self.agents.list_state() != ListState::Available {
             return;
@@ -289,6 +290,11 @@ impl VolumeMover<'_> {
                     .volumes
                     .iter()
                     .for_each(|it| self.set_stage(it, &stage));
+            }
+        }
+        for volume in self.store.moving_volumes() {
+            if let Some(reason) = lost_reservation(self.store, self.agents, &volume) {
+                self.set_stage(&volume, &MoveStage::Refused(reason));
             }
         }
     }
