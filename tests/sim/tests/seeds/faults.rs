@@ -64,6 +64,10 @@ pub enum Kind {
     CutFromAgents(String, Cut),
     /// Separates a host from all masters.
     CutFromMasters(String, Cut),
+    /// Lets no host open a connection to this one. Its open connections, and those that it opens, work.
+    Firewall(String),
+    /// Does that for the connections from the first host to the second.
+    HoldConnects(String, String),
 }
 
 /// The fate of the segments between separated hosts.
@@ -81,6 +85,7 @@ impl Kind {
             | Self::HoldOneWay(a, b)
             | Self::Lose(a, b)
             | Self::LoseOneWay(a, b)
+            | Self::HoldConnects(a, b)
             | Self::Delay(a, b, _) => vec![a, b],
             Self::Crash(host)
             | Self::PowerLoss(host)
@@ -89,6 +94,7 @@ impl Kind {
             | Self::CutOff(host)
             | Self::CutFromAgents(host, _)
             | Self::CutFromMasters(host, _)
+            | Self::Firewall(host)
             | Self::Expire(host) => vec![host],
             _ => Vec::new(),
         };
@@ -117,6 +123,7 @@ impl Kind {
             | Self::HoldOneWay(a, b)
             | Self::Lose(a, b)
             | Self::LoseOneWay(a, b)
+            | Self::HoldConnects(a, b)
             | Self::Delay(a, b, _) => BTreeSet::from([a.as_str(), b.as_str()]),
             Self::Pause(host) => BTreeSet::from([host.as_str()]),
             Self::CutOff(host) => BTreeSet::from([host.as_str(), "zookeeper"]),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use zookeeper::model::Settings;
 
 use crate::cluster;
-use crate::faults::{Fault, Kind, LEADER, agent, framework};
+use crate::faults::{Fault, Kind, LEADER, agent, framework, master};
 use crate::plan::Plan;
 use crate::seams::Seams;
 
@@ -74,6 +74,24 @@ fn zookeeper_is_slow_for_minutes() {
         ..Settings::default()
     });
     check(plan);
+}
+
+#[test]
+fn a_leader_behind_a_firewall_steps_down_and_a_standby_behind_one_changes_nothing() {
+    let ends = |host: String| {
+        let mut plan = calm(2 * MINUTE);
+        plan.faults = vec![Fault {
+            at: MINUTE / 6,
+            lasts: MINUTE,
+            kind: Kind::Firewall(host),
+        }];
+        let outcome = cluster::run(&plan, Seams::default(), false);
+        assert!(outcome.violations.is_empty(), "{:#?}", outcome.violations);
+        outcome.hardships.get("DaemonEnds").copied().unwrap_or(0)
+    };
+    assert_eq!(ends(LEADER.to_owned()), 1);
+    // Exactly one of the three leads.
+    assert_eq!((0..3).map(master).map(ends).sum::<u64>(), 1);
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use simulator::parts::Processes;
-use turmoil::Sim;
+use turmoil::{Protocol, Segment, Sim};
 use zookeeper::model::Ensemble;
 
 use super::{Cut, Fault, Kind, LEADER, LEADING_SCHEDULER};
@@ -168,7 +168,9 @@ impl Injector {
             Kind::Gone(agent) => daemons.give_up(*agent),
             Kind::ClockStep(host, seconds) => self.timing.step_clock(host, *seconds),
             Kind::Expire(host) => self.zookeeper.expire(host),
-            Kind::Hold(a, b) | Kind::HoldOneWay(a, b) => sim.hold(a.as_str(), b.as_str()),
+            Kind::Hold(a, b) | Kind::HoldOneWay(a, b) | Kind::HoldConnects(a, b) => {
+                sim.hold(a.as_str(), b.as_str())
+            }
             Kind::Lose(a, b) => sim.partition(a.as_str(), b.as_str()),
             Kind::LoseOneWay(a, b) => sim.partition_oneway(a.as_str(), b.as_str()),
             Kind::Delay(a, b, delay) => {
@@ -194,6 +196,13 @@ impl Injector {
                     self.begin(sim, Fault { at, lasts, kind }, daemons);
                 }
             }
+            Kind::Firewall(host) => {
+                let others = self.hosts.iter().map(|other| other.name.clone());
+                for other in Vec::from_iter(others.filter(|other| other != host)) {
+                    let kind = Kind::HoldConnects(other, host.clone());
+                    self.begin(sim, Fault { at, lasts, kind }, daemons);
+                }
+            }
             Kind::Hiccup(_) | Kind::Sickness(_) | Kind::BrokenAgent(_) => {}
         }
         if kind.subject().is_some() {
@@ -204,7 +213,9 @@ impl Injector {
     fn end(&self, sim: &mut Sim<'_>, kind: &Kind) {
         self.observer.note(Event::Fault(format!("end of {kind:?}")));
         match kind {
-            Kind::Hold(a, b) | Kind::HoldOneWay(a, b) => sim.release(a.as_str(), b.as_str()),
+            Kind::Hold(a, b) | Kind::HoldOneWay(a, b) | Kind::HoldConnects(a, b) => {
+                sim.release(a.as_str(), b.as_str())
+            }
             Kind::Lose(a, b) | Kind::LoseOneWay(a, b) => sim.repair(a.as_str(), b.as_str()),
             Kind::Delay(a, b, _) => {
                 sim.set_link_max_message_latency(a.as_str(), b.as_str(), self.latency);
@@ -277,26 +288,31 @@ impl Injector {
         });
     }
 
-    /// Delivers the segments in the opposite direction of one-way holds, because the simulator
-    /// holds both directions.
+    /// Delivers the segments that a partial hold lets pass, because the simulator holds all in both directions.
     fn let_one_way_pass(&self, sim: &Sim<'_>) {
-        let ways: Vec<(IpAddr, IpAddr)> = self
-            .on
-            .iter()
-            .filter_map(|(_, kind)| match kind {
-                Kind::HoldOneWay(from, to) => {
-                    Some((sim.lookup(to.as_str()), sim.lookup(from.as_str())))
+        let way = |from: &String, to: &String| (sim.lookup(from.as_str()), sim.lookup(to.as_str()));
+        // Each open way, with whether it is open to new connections.
+        let mut ways = BTreeMap::<(IpAddr, IpAddr), bool>::new();
+        for (_, kind) in &self.on {
+            match kind {
+                Kind::HoldOneWay(from, to) => ways.extend([(way(to, from), true)]),
+                Kind::HoldConnects(from, to) => {
+                    ways.extend([(way(to, from), true), (way(from, to), false)])
                 }
-                _ => None,
-            })
-            .collect();
+                _ => {}
+            }
+        }
         if ways.is_empty() {
             return;
         }
         sim.links(|links| {
             for sent in links.flatten() {
                 let (from, to) = sent.pair();
-                if ways.contains(&(from.ip(), to.ip())) {
+                let connects = matches!(sent.protocol(), Protocol::Tcp(Segment::Syn(_)));
+                if ways
+                    .get(&(from.ip(), to.ip()))
+                    .is_some_and(|takes_new| *takes_new || !connects)
+                {
                     sent.deliver();
                 }
             }

@@ -12,11 +12,12 @@ const SEEDS: u64 = 50;
 /// A run has one of these seeds for this many of the others.
 const DIVISOR: u64 = 10;
 
-const EXPECTED: [&str; 9] = [
+const EXPECTED: [&str; 10] = [
     "CancelBatch",
     "Crash of framework",
     "Crash of master",
     "DRAIN_AGENT",
+    "Firewall",
     "PowerLoss of agent",
     "PutBack",
     "Restore",

@@ -129,6 +129,8 @@ pub enum Fact {
     Batch(usize, BatchFact),
     /// An agent has reported the success of a task.
     SuccessReported(TaskId),
+    /// A scheduler has let an agent delete the results of this batch.
+    Released(extensions::results::BatchId),
     /// A daemon may not know what happens.
     Disturbed,
 }

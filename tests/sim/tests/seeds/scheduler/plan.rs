@@ -2,6 +2,7 @@
 
 mod batches;
 mod group_volumes;
+mod half_dead;
 mod late_work;
 mod limits;
 mod moving;

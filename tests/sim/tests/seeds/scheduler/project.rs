@@ -9,10 +9,11 @@ const SEEDS: u64 = 50;
 /// A run has one of these seeds for this many of the others.
 const DIVISOR: u64 = 20;
 
-const EXPECTED: [&str; 7] = [
+const EXPECTED: [&str; 8] = [
     "Abandon",
     "Crash of framework",
     "FinishMove",
+    "Firewall",
     "Import",
     "PowerLoss of agent",
     "PutBack",

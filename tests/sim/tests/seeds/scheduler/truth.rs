@@ -47,7 +47,7 @@ pub struct Truth {
     /// The tasks whose success an agent has reported.
     pub reported: BTreeSet<TaskId>,
     /// Time of the operator's export.
-    exported: Duration,
+    pub exported: Duration,
     /// Time of the operator's restore.
     pub restored: Option<Duration>,
     /// The tasks that were launched between the export and the restore.
@@ -857,6 +857,7 @@ impl Truth {
             | Fact::Held(..)
             | Fact::Synced(..)
             | Fact::BatchEnded(_)
+            | Fact::Released(_)
             | Fact::Batch(..)
             | Fact::FailedCheck(_) => {}
         }

@@ -43,6 +43,9 @@ impl Operator {
         while batch.starts.is_none() && !observer.with_rules(|it| it.is_late_work_due) {
             sleep(PAUSE).await;
         }
+        while batch.is_lost && observer.with_rules(|rules| rules.truth.exported.is_zero()) {
+            sleep(PAUSE).await;
+        }
         self.note(Fact::Batch(number, BatchFact::Submitting));
         let mut submit = request("POST", "/v1/batches".to_owned());
         submit.body = json!(submission(number, batch));

@@ -17,6 +17,8 @@ pub struct DetachedBatch {
     pub at_most: Option<usize>,
     /// The time of its submission. `None` for the start of the late work, so that it runs through a restore.
     pub starts: Option<Duration>,
+    /// Whether it waits for the export, so that the restored state lacks it.
+    pub is_lost: bool,
     /// The time at which its user cancels it. She then retries it.
     pub cancelled: Option<Duration>,
 }
@@ -31,6 +33,7 @@ impl Plan {
                 megabytes: choose(rng, &[1200, 1200, 2500]),
                 at_most: choose(rng, &[None, None, Some(2)]),
                 starts: Some(millis(rng, 0, 20_000)),
+                is_lost: false,
                 cancelled: rng.random_bool(0.2).then(|| plan.some_time(rng)),
             };
             plan.batches.push(batch);
@@ -38,18 +41,22 @@ impl Plan {
         if !plan.has_restore() && rng.random_bool(0.3) {
             plan.add_restore(rng);
         }
-        plan.batches
-            .extend(plan.has_restore().then_some(DetachedBatch {
-                commands: 40,
+        if plan.has_restore() {
+            let late = |commands, is_lost| DetachedBatch {
+                commands,
                 seconds: 4,
                 megabytes: 1200,
                 at_most: Some(2),
                 starts: None,
+                is_lost,
                 cancelled: None,
-            }));
+            };
+            plan.batches.extend([late(40, false), late(1, true)]);
+        }
         if plan.lasting.is_none() && rng.random_bool(0.5) {
             plan.interrupt(plan.some_agent(rng), rng);
         }
+        plan.add_half_dead_machines(rng);
         plan.actions.sort_by_key(|(at, _)| *at);
         plan.cluster.faults.sort_by_key(|fault| fault.at);
         plan

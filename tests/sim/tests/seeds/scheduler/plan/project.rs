@@ -49,6 +49,7 @@ impl Plan {
         if rng.random_bool(0.6) {
             plan.restore_from_before_a_move(rng);
         }
+        plan.add_half_dead_machines(rng);
         plan.actions.sort_by_key(|(at, _)| *at);
         plan.cluster.faults.sort_by_key(|fault| fault.at);
         plan

@@ -1,6 +1,7 @@
 //! A detached batch ends without a human, and none of its commands fails for the cluster's faults. No command runs twice
 //! at once, and none that has finished runs again, while its agent can be reached. "Done" means that it has finished,
-//! and that no power cut has come between its end and a sync of its agent's disk.
+//! and that no power cut has come between its end and a sync of its agent's disk. Nobody removes a batch, so no results
+//! are released, whatever the clocks and a restored state say.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -200,6 +201,9 @@ impl Rule for Batches {
             Event::Fact(Fact::Unreachable(id) | Fact::MarkedGone(id)) => {
                 self.away
                     .extend(truth.agent_ids.get(id).map(|it| (*it, truth.now)));
+            }
+            Event::Fact(Fact::Released(batch)) => {
+                return Some(format!("the results of {batch} are released"));
             }
             Event::Fact(Fact::Restored) => self.done.clear(),
             Event::Fact(Fact::Batch(batch, fact)) => return self.fact(*batch, fact, truth),

@@ -274,6 +274,8 @@ impl Rules {
         {
             let cause = TaskEnd::of(&update.status).cause;
             facts.push(Fact::RivalFailed((&update.status.task_id).into(), cause));
+        } else if let Some(extensions::results::Review { released, .. }) = message.downcast_ref() {
+            facts.extend(released.iter().copied().map(Fact::Released));
         } else if let Some(Recalled { launches, .. }) = message.downcast_ref() {
             let task = launches
                 .iter()
