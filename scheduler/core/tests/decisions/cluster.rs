@@ -52,6 +52,7 @@ pub(crate) struct Cluster {
     pub(crate) is_silent: bool,
     /// Whether the operations on offers are lost.
     pub(crate) loses_calls: bool,
+    pub(crate) loses_kills: bool,
     /// Whether requests for the status of tasks are lost.
     pub(crate) loses_questions: bool,
     /// Whether requests for the list of agents are lost.
@@ -200,6 +201,7 @@ impl Cluster {
             fails_over: false,
             is_silent: false,
             loses_calls: false,
+            loses_kills: false,
             loses_questions: false,
             loses_lists: false,
             executors: BTreeMap::new(),
@@ -601,6 +603,7 @@ impl Cluster {
                 };
                 self.feed(Input::Tasks(self.running.values().map(task).collect()));
             }
+            Effect::Kill(_) if self.loses_kills => {}
             Effect::Accept(..) if self.loses_calls => {}
             Effect::Accept(offer, operations) => operations
                 .into_iter()

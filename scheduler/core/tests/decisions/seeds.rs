@@ -6,12 +6,12 @@ use std::time::Duration;
 use messages::v1::TaskState;
 use messages::v1::task_status::Reason;
 use model::claims::AgentSet;
-use scheduler_core::records;
 use scheduler_core::request::{Change, Request};
 use scheduler_core::spec::{
     Checker, Constraint, Count, Job, Kind, Operator, Port, Spec, Unreachable,
 };
 use scheduler_core::state::{Obstacle, RunResult};
+use scheduler_core::{Input, records};
 
 use crate::cluster::{Cluster, START, job, name, put, service};
 use crate::gates::{force, launches, task_of};
@@ -249,6 +249,22 @@ fn a_launch_that_a_failover_has_lost_does_not_count_against_its_agent() {
     cluster.restart_after(Duration::from_secs(1));
     cluster.pass(30);
     assert_eq!(cluster.agents(), ["a0", "a1"]);
+}
+
+// Seed 128000658 of `project`.
+#[test]
+fn a_kill_that_a_new_master_has_refused_is_repeated_with_the_subscription() {
+    let mut cluster = Cluster::new(1);
+    cluster.deploy(put("web", service("web", 1, |_| {})));
+    cluster.loses_kills = true;
+    cluster.start(Change::Scale(name("web"), 0));
+    cluster.pass(2);
+    cluster.feed(Input::Disconnected);
+    cluster.pass(1);
+    cluster.loses_kills = false;
+    cluster.feed(Input::Subscribed("F".into()));
+    cluster.pass(2);
+    assert_eq!(cluster.count("web"), 0);
 }
 
 // Seed 56437.

@@ -38,7 +38,10 @@ pub(crate) fn repeat_calls(
         let Some(entry) = store.task_mut(&instance.task_id) else {
             continue;
         };
-        let mut due = if is_unwanted {
+        let mut due = if is_unwanted && entry.last_call < resumed {
+            // The kill may have been lost with the former subscription.
+            instance.kill_at
+        } else if is_unwanted {
             (entry.last_call + interval).max(instance.kill_at)
         } else {
             // The driver has asked about all tasks when it subscribed.
