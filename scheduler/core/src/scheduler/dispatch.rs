@@ -161,7 +161,7 @@ impl Scheduler {
             Request::Evacuate(agent) => drains::evacuate(store, agents, &agent, turn),
             Request::EndEvacuation(agent) => agents.end_drain(&agent, DrainCause::Request),
             Request::Adopt(name, adoption) => {
-                adoption::check_described(&self.descriptions, agents, &adoption)?;
+                adoption::check_described(store, &self.descriptions, agents, &adoption)?;
                 adoption::adopt(
                     store,
                     agents,

@@ -8,6 +8,7 @@ use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 
 use super::{Doubt, Owner, State, VolumeName, Workload};
+use crate::spec::PLACEHOLDER_PATH;
 use crate::{InstanceId, Name, Timestamp, Version, VolumeId, earlier_releases};
 
 /// Length of a UUID as text.
@@ -92,7 +93,8 @@ impl Restored {
 
     /// Iterates over the unknown copies that a volume could use.
     fn usable_copies(&self) -> impl Iterator<Item = (&VolumeId, &UnknownVolume)> {
-        self.volumes.iter().filter(|(_, copy)| !copy.is_unfinished)
+        let all = self.volumes.iter();
+        all.filter(|(_, copy)| !copy.is_unfinished && !copy.is_placeholder())
     }
 
     /// Returns an unknown copy of a group's volume.
@@ -159,6 +161,11 @@ impl UnknownVolume {
             is_unfinished: false,
         };
         Some((resource.persistence_id()?.into(), volume))
+    }
+
+    /// Returns whether it has no data, and only held an instance's place.
+    pub(crate) fn is_placeholder(&self) -> bool {
+        self.path == PLACEHOLDER_PATH
     }
 }
 

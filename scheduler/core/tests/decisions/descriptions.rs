@@ -449,6 +449,60 @@ fn a_copy_is_not_adopted_before_it_has_told_that_it_is_replaced() {
     assert_eq!(cluster.agents(), [last.as_str()]);
 }
 
+// Seed 128000019 of `project`.
+#[test]
+fn a_replaced_copy_is_not_adopted_before_the_master_has_listed_it() {
+    let cluster = &mut with_database(true);
+    let export = cluster.records.clone();
+    let between = move_database(cluster);
+    let replaced = used_copy(cluster).unwrap();
+    let last = move_database(cluster);
+    cluster.slow_describer = Some(between.clone());
+    go_back(cluster, export, true);
+    // A new master lists no resources of an agent that has not returned.
+    cluster.away.insert(between);
+    cluster.pass(70);
+    (cluster.loses_lists, cluster.slow_describer) = (true, None);
+    cluster.away.clear();
+    cluster
+        .change(vec![consumer("web", 1, &["other"])])
+        .unwrap();
+    cluster.pass(20);
+    let adoption = Request::Adopt(name("shop/db"), Adoption::Volumes(vec![replaced]));
+    let answer = cluster.request(adoption);
+    assert!(matches!(answer, Err(Refusal::Unavailable(_))), "{answer:?}");
+    cluster.loses_lists = false;
+    cluster.pass(100);
+    assert_eq!(copy(cluster, "data").agent.id.as_str(), last);
+}
+
+// Seed 128000344 of `project`.
+#[test]
+fn an_unknown_placeholder_is_not_adopted_and_holds_up_no_run() {
+    let cluster = &mut with_database(true);
+    let dump = put("shop/dump", with(job("dump", Job::default()), &["data"]));
+    cluster.change(vec![dump]).unwrap();
+    let export = cluster.records.clone();
+    trigger(cluster, "shop/dump");
+    restore_records(cluster, export);
+    cluster.restart_after(Duration::from_secs(60));
+    cluster.pass(30);
+    let restored = cluster.scheduler.state().restored.clone().unwrap();
+    let placeholder = restored.volumes.keys().next().unwrap().clone();
+    // No list tells that the placeholder is free, so it stays.
+    cluster.loses_lists = true;
+    for task in restored.tasks.keys() {
+        cluster.end(task.as_str(), TaskState::TaskFinished);
+    }
+    cluster.pass(5);
+    let adoption = Request::Adopt(name("shop/dump"), Adoption::Volumes(vec![placeholder]));
+    let refusal = cluster.request(adoption).unwrap_err();
+    assert!(refusal.to_string().contains("has no data"), "{refusal}");
+    trigger(cluster, "shop/dump");
+    cluster.pass(5);
+    assert_eq!(cluster.count("dump"), 1);
+}
+
 // Seed 73001921 of `resuming`.
 #[test]
 fn a_question_is_repeated_although_a_survey_has_missed_its_agent() {

@@ -18,23 +18,33 @@ use crate::state::{
 };
 use crate::{InstanceId, Name, Timestamp, VolumeId, shell_word};
 
-/// Refuses to adopt a copy that may yet say that a later one has replaced it.
+/// Refuses to adopt a copy that may yet turn out to be replaced by a later one.
 pub(crate) fn check_described(
+    store: &Store,
     descriptions: &Descriptions,
     agents: &Agents,
     adoption: &Adoption,
 ) -> Result<(), Refusal> {
-    if let Adoption::Volumes(ids) = adoption
-        && let Some(agent) = ids
-            .iter()
-            .find_map(|id| descriptions.awaited_for(id, agents))
-    {
-        return Err(Refusal::Unavailable(format!(
+    let Adoption::Volumes(ids) = adoption else {
+        return Ok(());
+    };
+    // A description counts only once the master lists its copy.
+    let unlisted = |id: &VolumeId| {
+        let known = agents.get(&store.restored.as_ref()?.volumes.get(id)?.agent)?;
+        known.volume(id).is_none().then_some(&*known.agent)
+    };
+    let awaited = |id| {
+        descriptions
+            .awaited_for(id, agents)
+            .or_else(|| unlisted(id))
+    };
+    match ids.iter().find_map(awaited) {
+        Some(agent) => Err(Refusal::Unavailable(format!(
             "the agent on {} has not told whether this is the latest copy. Try again once the scheduler reaches it",
             agent.host
-        )));
+        ))),
+        None => Ok(()),
     }
-    Ok(())
 }
 
 /// The party that wants an adoption.
@@ -466,6 +476,9 @@ impl Adopter<'_> {
                 return Err(format!(
                     "volume {id} is the copy of a move or an import that has not finished"
                 ));
+            }
+            if volume.is_placeholder() {
+                return Err(format!("volume {id} has no data, and goes by itself"));
             }
             volumes.insert(volume.path.clone(), id.clone());
             agents.insert(&volume.agent);

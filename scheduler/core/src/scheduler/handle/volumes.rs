@@ -15,7 +15,7 @@ use crate::placement::{Room, volume_of};
 use crate::scheduler::Turn;
 use crate::scheduler::parts::volumes::excess;
 use crate::scheduler::parts::{Agents, ListState, Settings, Store, Volumes};
-use crate::spec::{PLACEHOLDER_PATH, Service};
+use crate::spec::Service;
 use crate::state::{Agent, CopyState, DiscardedVolume, Goal, Owner, Phase, Volume, VolumeCopy};
 use crate::{Name, Timestamp, VolumeId};
 
@@ -145,8 +145,7 @@ impl VolumeHandler<'_> {
             return;
         };
         for (id, volume) in &restored.volumes {
-            let is_unused =
-                volume.path == PLACEHOLDER_PATH && self.agents.shows_unused(&volume.agent, id);
+            let is_unused = volume.is_placeholder() && self.agents.shows_unused(&volume.agent, id);
             if let Some(known) = self.agents.get(&volume.agent).filter(|_| is_unused) {
                 list_for_destruction(self.store, self.volumes, id, &known.agent, now);
                 if let Some(restored) = self.store.restored_mut() {
