@@ -61,7 +61,7 @@ pub struct Truth {
     /// The time at which each volume was created on its agent, by its ID.
     pub created: BTreeMap<String, Duration>,
     /// The last time at which the operator wanted a volume's instances stopped for a move, by its ID.
-    stops_asked: BTreeMap<String, Duration>,
+    pub stops_asked: BTreeMap<String, Duration>,
     /// The IDs of those that have got the data of an archive.
     pub filled: BTreeSet<String>,
     /// The volumes into which the operator has copied data, by their IDs.

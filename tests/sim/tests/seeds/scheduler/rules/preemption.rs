@@ -131,6 +131,7 @@ impl Rule for Preemption {
             (
                 requests
                     .chain(truth.replaced.values().copied())
+                    .chain(truth.stops_asked.values().copied())
                     .chain(drains)
                     .any(|it| it + truth.plan.cluster.latency * 10 >= at),
                 Limit::LaterRequest,
