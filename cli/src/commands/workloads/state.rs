@@ -290,7 +290,7 @@ async fn print_unknown(all: &Unknown, cluster: &Cluster) -> Result<(), Box<dyn E
     }
     if unknown.tasks.is_empty() && unknown.volumes.is_empty() {
         return print_text(match absent.is_empty() {
-            true => "The state knows all tasks and volumes.\n",
+            true => "The state knows all tasks and volumes of services and jobs.\n",
             false => "It knows those of the other agents.\n",
         });
     }
@@ -326,9 +326,13 @@ async fn print_unknown(all: &Unknown, cluster: &Cluster) -> Result<(), Box<dyn E
          mesos state adopt NAME              adopts its tasks with their volumes\n  \
          mesos state adopt NAME --volume=ID  adopts a volume that no task uses\n\
          To end a task:\n  \
-         mesos kill TASK\n\
-         Such a volume may have the newest data. `mesos volumes` shows its size and last use.\n",
+         mesos kill TASK\n",
     );
+    if !unknown.volumes.is_empty() {
+        text.push_str(
+            "An unknown volume may have the newest data. `mesos volumes` shows its size and last use.\n",
+        );
+    }
     print_hint(&text.replace("\n  mesos ", &format!("\n  {} ", hints::program())))
 }
 
