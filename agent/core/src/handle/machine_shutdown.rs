@@ -1,8 +1,9 @@
 //! The shutdown of the agent's machine. The agent kills its tasks, reports their ends, and exits. Unlike an agent that
 //! leaves the cluster, it keeps its ID.
 //!
-//! The master has no message for this, and goes on offering the agent. So new launches wait, and are refused at
-//! doubling intervals. Immediate refusals would make a framework repeat its launch without a pause, and use up its retries.
+//! The agent tells the master, which stops offering it. Launches that were on their way, or that come from a master of
+//! Apache Mesos, wait and are refused at doubling intervals. Immediate refusals would make a framework repeat its launch
+//! without a pause, and use up its retries.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,7 +18,7 @@ use crate::effect::Effect;
 use crate::environment::shutdown_grace_period;
 use crate::handle::admission::Refusal;
 use crate::limits::{MACHINE_SHUTDOWN_INTERVAL, ORDERED_SHUTDOWN_TIME, TASK_KILL_MARGIN};
-use crate::state::{Executor, ExecutorPhase, PendingTermination};
+use crate::state::{Executor, ExecutorPhase, PendingTermination, Phase};
 use crate::timer::Timer;
 use crate::turn::Turn;
 
@@ -41,6 +42,10 @@ impl Agent {
     pub(crate) fn begin_machine_shutdown(&mut self, turn: &mut Turn<'_, '_>) {
         if self.machine_shutdown.is_none() {
             self.machine_shutdown = Some(MachineShutdown::default());
+            // This comes before the first end, so that no replacement is launched here. A registration sends it anyway.
+            if self.state.phase == Phase::Running {
+                self.send_agent_update(turn);
+            }
             self.continue_machine_shutdown(turn);
         }
     }

@@ -122,6 +122,7 @@ impl Agent {
             operations: Some(internal::update_slave_message::Operations { operations }),
             resource_version_uuid: version.map(uuid_message),
             resource_providers: Some(Default::default()),
+            shutting_down: self.machine_shutdown.is_some().then_some(true),
         };
         turn.tell_master(&master.pid, AgentToMaster::Update(message));
     }

@@ -40,6 +40,8 @@ pub struct Agent {
     pub(super) resource_version: Option<Uuid>,
     /// Whether the agent has listed its operations since it last registered.
     pub(crate) has_listed_operations: bool,
+    /// Whether its latest update has said that its machine shuts down. It sends one after each registration.
+    pub(crate) is_shutting_down: bool,
     pub(super) deactivation: Option<Deactivation>,
     pub(super) drain_started: Option<Time>,
     pub(super) unavailability: Option<v1::Unavailability>,
@@ -103,7 +105,7 @@ impl Agent {
 
     /// Returns whether the agent's resources are offered.
     pub const fn is_active(&self) -> bool {
-        self.is_connected() && self.deactivation.is_none()
+        self.is_connected() && self.deactivation.is_none() && !self.is_shutting_down
     }
 
     /// Returns the time when the agent first registered with this master.
@@ -392,6 +394,7 @@ impl Arrival {
             killed: OrdSet::new(),
             resource_version: self.resource_version,
             has_listed_operations: false,
+            is_shutting_down: false,
             deactivation: None,
             drain_started: None,
             unavailability: None,

@@ -137,7 +137,7 @@ impl AgentsView {
         self.connected
     }
 
-    /// Returns the number of agents whose resources are offered.
+    /// Returns the number of connected agents that no operator has deactivated.
     pub fn active(&self) -> usize {
         let deactivated = self.deactivated.keys().filter_map(|id| self.get(id));
         self.connected - deactivated.filter(|it| it.is_connected()).count()

@@ -249,6 +249,7 @@ fn words(obstacle: Obstacle) -> &'static str {
         Obstacle::Withdrawn(Withdrawal::Deactivated) => "no: deactivated for maintenance",
         Obstacle::Withdrawn(Withdrawal::Draining) => "no: being drained for maintenance",
         Obstacle::Withdrawn(Withdrawal::Drained) => "no: drained for maintenance",
+        Obstacle::Withdrawn(Withdrawal::ShuttingDown) => "no: its machine shuts down",
         Obstacle::Inactive => "no: it takes no tasks now",
         Obstacle::NotWhitelisted => "no: its host is not in the master's --whitelist",
         Obstacle::Remote => "no: in another region, and the framework lacks REGION_AWARE",

@@ -76,7 +76,7 @@ pub struct UpdateMaintenance {
     pub withdrawal: Option<Withdrawal>,
 }
 
-/// The way in which an operator has taken an agent out of service.
+/// The way in which an agent is out of service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Withdrawal {
     /// The agent keeps its tasks, but gets no new ones.
@@ -85,6 +85,8 @@ pub enum Withdrawal {
     Draining,
     /// The agent has stopped all its tasks.
     Drained,
+    /// The agent's machine shuts down.
+    ShuttingDown,
 }
 
 /// A framework that subscribed or was recovered. The allocator knows its resources from the agents.

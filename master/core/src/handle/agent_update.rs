@@ -32,6 +32,14 @@ impl Master {
         if let Some(version) = &message.resource_version_uuid {
             agent.set_resource_version(Uuid::from_slice(&version.value).ok());
         }
+        let is_shutting_down = message.shutting_down();
+        if std::mem::replace(&mut agent.is_shutting_down, is_shutting_down) != is_shutting_down {
+            self.tell_allocator_of_maintenance(turn, &id);
+            if is_shutting_down {
+                tracing::info!(agent = %id, "an agent's machine shuts down");
+                self.rescind_all_offers(turn, &id);
+            }
+        }
         if message
             .resource_providers
             .is_some_and(|it| !it.providers.is_empty())

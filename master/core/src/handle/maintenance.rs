@@ -12,7 +12,7 @@ use model::ids::{AgentId, MAX_ID_LENGTH};
 use runtime_core::Pid;
 
 use super::reregister::shut_down;
-use crate::allocator::messages::UpdateMaintenance;
+use crate::allocator::messages::{UpdateMaintenance, Withdrawal};
 use crate::connection::Outcome;
 use crate::limits::MAX_SCHEDULED_MACHINES;
 use crate::maintenance::Machine;
@@ -154,7 +154,10 @@ impl Master {
             turn.allocator(UpdateMaintenance {
                 agent_id: id.clone(),
                 unavailability: agent.unavailability(),
-                withdrawal: agent.deactivation().map(|it| it.withdrawal()),
+                withdrawal: (agent
+                    .deactivation()
+                    .map(|deactivation| deactivation.withdrawal()))
+                .or(agent.is_shutting_down.then_some(Withdrawal::ShuttingDown)),
             });
         }
     }

@@ -65,3 +65,32 @@ fn new_oversubscribed_resources_replace_the_old_ones_and_their_offers() {
     // An update without changes has no effect.
     assert_eq!(world.agent_says(1, AgentToMaster::Update(update(1.0))), []);
 }
+
+#[test]
+fn an_agent_is_not_offered_while_its_machine_shuts_down() {
+    let mut world = World::new();
+    let (agent, framework) = (world.current_agent(), world.database());
+    let total = world.total(&agent);
+    let update = |shutting_down| {
+        AgentToMaster::Update(UpdateSlaveMessage {
+            slave_id: agent.to_proto(),
+            shutting_down,
+            ..Default::default()
+        })
+    };
+    assert!(
+        world
+            .offer_to_database(&framework, &agent, &total)
+            .is_some()
+    );
+    let effects = world.agent_says(1, update(Some(true)));
+    assert!(events(&effects).any(|event| event.rescind.is_some()));
+    assert_eq!(world.offer_to_database(&framework, &agent, &total), None);
+
+    world.agent_says(1, update(None));
+    assert!(
+        world
+            .offer_to_database(&framework, &agent, &total)
+            .is_some()
+    );
+}
