@@ -267,6 +267,7 @@ fn config(launch: ContainerLaunch) -> ContainerConfig {
         image_user: image_user(labels).map(str::to_owned),
         looks_up_image: extensions::task::looks_up_image(labels),
         image_settings: extensions::image_settings::label(labels).map(str::to_owned),
+        kept_version: extensions::image_settings::KeptVersion::of(labels),
     }
 }
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agent_network::Routers;
-use extensions::image_settings::ImageSettings;
+use extensions::image_settings::{ImageSettings, KeptVersion};
 use extensions::images::{FilesId, Outcome, Resolve};
 use messages::v1;
 use model::Role;
@@ -230,6 +230,8 @@ pub struct ContainerConfig {
     pub image_user: Option<String>,
     /// The value of the task's label [`image_settings`](extensions::image_settings).
     pub image_settings: Option<String>,
+    /// The version that brings the uploads among those settings.
+    pub kept_version: KeptVersion,
     /// Whether the task [asks the registry first](extensions::task::mark_lookup).
     pub looks_up_image: bool,
     /// Whether its output is the result of a batch, and so is never rotated.

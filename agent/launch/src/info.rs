@@ -3,7 +3,7 @@
 use std::fmt;
 use std::path::PathBuf;
 
-pub use extensions::image_settings::{Kept, Tmpfs};
+pub use extensions::image_settings::{Kept, KeptVersion, Tmpfs};
 use serde::{Deserialize, Serialize};
 
 /// Everything that the launch helper does before it executes the command.
@@ -148,6 +148,9 @@ pub struct Root {
     /// The uploads to put into persistent volumes.
     #[serde(default)]
     pub kept: Vec<Kept>,
+    /// The version that brings them.
+    #[serde(default)]
+    pub kept_version: KeptVersion,
 }
 
 /// The files of an image, which one container can change. No path may contain a symbolic link.

@@ -305,6 +305,7 @@ fn config(launch: NestedLaunch) -> ContainerConfig {
         rules: Default::default(),
         image_user: None,
         image_settings: None,
+        kept_version: Default::default(),
         looks_up_image: false,
         has_result: false,
         task_data: Vec::new(),

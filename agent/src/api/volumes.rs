@@ -2,7 +2,7 @@
 
 use daemon::{Authorization, refusal};
 use extensions::descriptions::ACTOR;
-use extensions::image_settings::ListedUpload;
+use extensions::image_settings::{ListedUpload, TriedChange};
 use extensions::transfers::{COMPARE_PATH, EXPORT_PATH, IMPORT_PATH, Sender, USAGE_PATH};
 use model::acls::{Acls, Action, Unauthorized};
 use model::teams;
@@ -93,8 +93,14 @@ fn read(
         Route::Compare => Operation::Compare(ListedUpload {
             subpath: request.query("subpath").unwrap_or_default().into(),
             target: request.query("target").unwrap_or_default().into(),
-            replaces: request.query("replace") == Some("true"),
-            list: request.body().to_vec(),
+            change: match request.query("undo").map(str::parse) {
+                Some(Ok(version)) => TriedChange::Undo(version),
+                Some(Err(_)) => return Err(Response::text(400, "'undo' must be a number")),
+                None => TriedChange::Upload {
+                    list: request.body().to_vec(),
+                    replaces: request.query("replace") == Some("true"),
+                },
+            },
         }),
         Route::Export => Operation::Export,
         Route::Import => Operation::Import {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use extensions::image_settings::{LeftFiles, ListedUpload};
+use extensions::image_settings::{LeftFiles, ListedUpload, TriedChange};
 use extensions::transfers::{
     COMPARE_PATH, EXPORT_PATH, IMPORT_PATH, Losses, MAX_RECORD_BYTES, USAGE_PATH, Usage,
 };
@@ -57,7 +57,7 @@ impl VolumeClient {
         json(self.get(USAGE_PATH).await?).await
     }
 
-    /// Returns the files that would keep an upload out of the volume.
+    /// Returns the files that would keep a change out of the volume, or that it would remove or leave.
     ///
     /// # Errors
     ///
@@ -65,12 +65,13 @@ impl VolumeClient {
     pub async fn compare(&self, upload: ListedUpload) -> Result<Option<LeftFiles>, AgentError> {
         let [subpath, target] = [&upload.subpath, &upload.target]
             .map(|path| percent::encode(&path.to_string_lossy()).to_string());
-        let parameters = format!(
-            "&subpath={subpath}&target={target}&replace={}",
-            upload.replaces
-        );
+        let (change, list) = match upload.change {
+            TriedChange::Upload { list, replaces } => (format!("replace={replaces}"), list),
+            TriedChange::Undo(version) => (format!("undo={version}"), Vec::new()),
+        };
+        let parameters = format!("&subpath={subpath}&target={target}&{change}");
         let endpoint = self.endpoint(COMPARE_PATH, &parameters)?;
-        let mut request = Request::new(Bytes::from(upload.list));
+        let mut request = Request::new(Bytes::from(list));
         *request.method_mut() = Method::POST;
         json(accepted(self.client.open(&endpoint, request).await?).await?).await
     }

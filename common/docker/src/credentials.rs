@@ -95,6 +95,17 @@ pub fn select(config: &Value, registry: &str, home: Option<&str>) -> Option<Logi
     })
 }
 
+/// Iterates over the registries whose credentials are in a configuration itself, and not with a helper.
+pub fn stored_registries(config: &Value) -> impl Iterator<Item = &str> {
+    let entries = field(config, "auths")
+        .unwrap_or(config)
+        .as_object()
+        .into_iter()
+        .flatten();
+    let stored = entries.filter(|(address, entry)| credentials(address, entry).is_some());
+    stored.map(|(address, _)| host(address))
+}
+
 /// Returns a field of an object. As in Docker, its key may have any case.
 fn field<'a>(object: &'a Value, name: &str) -> Option<&'a Value> {
     let mut entries = object.as_object()?.iter();

@@ -14,6 +14,9 @@ use crate::images::FilesId;
 
 const LABEL: &str = "image_settings";
 
+/// The label of [`KeptVersion`]. Agents of release 1.15 ignore it, where they would refuse a further key in the other.
+const VERSION_LABEL: &str = "mesos.kept_version";
+
 /// A URI that agents since 1.13 leave out. Earlier ones ignore the label but fail to fetch this, so no task starts
 /// without its settings, even if the scheduler doesn't know the agent's release.
 pub const REQUIREMENT_URI: &str = "/this-task-needs-an-agent-of-mesos-1.13-or-later";
@@ -154,6 +157,26 @@ pub struct Kept {
     pub replaces: bool,
 }
 
+/// The version of a service or job that brings a task's uploads. A volume records which version has added each file.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeptVersion {
+    /// A number that grows with each version. `None` if the framework sends none.
+    pub number: Option<u64>,
+    /// Set if the version is a rollback.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undo: Option<Undo>,
+}
+
+/// The part of a rollback that removes the files which later versions have added.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Undo {
+    /// The number of the version to which it returns.
+    pub after: u64,
+    /// The folders in the container that only the later versions have uploaded.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub emptied: Vec<PathBuf>,
+}
+
 /// An upload that a dry run compares with its volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListedUpload {
@@ -161,24 +184,40 @@ pub struct ListedUpload {
     pub subpath: PathBuf,
     /// Its path in the container.
     pub target: PathBuf,
-    /// See [`Kept::replaces`].
-    pub replaces: bool,
-    /// The hashes of its files, in the format of the manifest in the volume.
-    pub list: Vec<u8>,
+    /// The change to try.
+    pub change: TriedChange,
 }
 
-/// The files in a volume that keep an upload from being applied.
+/// The change of a volume's files that a dry run tries.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TriedChange {
+    /// A deployment.
+    Upload {
+        /// The hashes of its files, in the format of the manifest in the volume.
+        list: Vec<u8>,
+        /// See [`Kept::replaces`].
+        replaces: bool,
+    },
+    /// The removals of a rollback to the version with this number.
+    Undo(u64),
+}
+
+/// The files in a volume that differ from an upload after it was tried, and those that it has removed.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LeftFiles {
-    /// The first of them, by their paths in the container.
+    /// The first of those that stay as they are, by their paths in the container.
     pub paths: Vec<(String, LeftCause)>,
     /// The number of the others.
     pub further: usize,
-    /// The number of the upload's new and changed entries, of which none is applied. Agents of release 1.14 send none,
-    /// and apply those that they can.
+    /// Set if these files keep the upload from being applied: the number of its new and changed entries.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub withheld: Option<usize>,
+    /// The first of the files and folders that it removes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub removed: Vec<String>,
+    /// The number of the others.
+    pub further_removed: usize,
 }
 
 /// The reason why a file in a volume differs from its upload.
@@ -196,7 +235,7 @@ pub enum LeftCause {
 impl fmt::Display for LeftCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Removed => "the deployment no longer has it",
+            Self::Removed => "this version doesn't have it",
             Self::Changed => "the program has changed it",
             Self::Foreign => "no deployment has put it there, so delete it in the volume first",
         })
@@ -206,6 +245,23 @@ impl fmt::Display for LeftCause {
 /// Returns the value of the label.
 pub fn label(labels: Option<&Labels>) -> Option<&str> {
     crate::find(labels, LABEL)
+}
+
+impl KeptVersion {
+    /// Adds its label to those of a task.
+    pub fn mark(&self, labels: &mut Option<Labels>) {
+        // Only paths that are no texts fail.
+        let text = serde_json::to_string(self).unwrap_or_default();
+        crate::add(labels, VERSION_LABEL, text);
+    }
+
+    /// Reads the label of a task. Without a valid one, no file is removed.
+    pub fn of(labels: Option<&Labels>) -> Self {
+        let text = crate::find(labels, VERSION_LABEL);
+        let parsed = text.and_then(|text| serde_json::from_str::<Self>(text).ok());
+        let is_small = |undo: &Undo| undo.emptied.len() <= MAX_KEPT;
+        (parsed.filter(|version| version.undo.iter().all(is_small))).unwrap_or_default()
+    }
 }
 
 impl ImageSettings {

@@ -138,31 +138,39 @@ impl Call<'_> {
         }
     }
 
-    /// Reads the parameter `pull`: `true`, or `/NAME` for only the tag of that definition.
-    pub(crate) fn pull(&self, changes: &[Change]) -> Result<Option<Change>, Error> {
-        let Some(wanted) = self
-            .request
-            .query("pull")
-            .and_then(|text| text.strip_prefix('/'))
-        else {
-            return Ok(self.flag("pull", false)?.then_some(Change::PullImages));
+    /// Reads the parameter `pull`: `true`, or any number of `/NAME` for only the tags of those definitions.
+    pub(crate) fn pulls(&self, changes: &[Change]) -> Result<Vec<Change>, Error> {
+        let values = parameters(self.request, "pull");
+        let names: Vec<_> = values
+            .iter()
+            .filter_map(|value| value.strip_prefix('/'))
+            .collect();
+        if names.is_empty() {
+            return Ok(self
+                .flag("pull", false)?
+                .then_some(Change::PullImages)
+                .into_iter()
+                .collect());
+        }
+        let pull = |wanted: &str| {
+            let tag = changes.iter().find_map(|change| match change {
+                Change::Put { name, spec, .. } if name.as_str() == wanted => spec.task.image(),
+                _ => None,
+            });
+            let unknown = || {
+                Error::new(
+                    422,
+                    format!("The request has no '{wanted}' with an image to pull"),
+                )
+            };
+            Ok(Change::PullTag(tag.ok_or_else(unknown)?.to_owned()))
         };
-        let tag = changes.iter().find_map(|change| match change {
-            Change::Put { name, spec, .. } if name.as_str() == wanted => spec.task.image(),
-            _ => None,
-        });
-        let unknown = || {
-            Error::new(
-                422,
-                format!("The request has no '{wanted}' with an image to pull"),
-            )
-        };
-        Ok(Some(Change::PullTag(tag.ok_or_else(unknown)?.to_owned())))
+        names.into_iter().map(pull).collect()
     }
 
     /// Returns the request that makes these changes, with the caller's `force`.
     pub(crate) fn deploy(&self, mut changes: Vec<Change>) -> Result<request::Request, Error> {
-        changes.extend(self.pull(&changes)?);
+        changes.extend(self.pulls(&changes)?);
         let force = self.flag("force", false)?;
         Ok(request::Request::Deploy {
             changes,

@@ -1,5 +1,7 @@
 //! `/v1`: the API of the `mesos` command and of the pages' buttons.
 
+use std::collections::BTreeMap;
+
 use model::AgentId;
 use runtime::http::Response;
 use scheduler_core::request::{Adoption, Change, Expect, Request};
@@ -54,7 +56,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
                 Some(version) => version,
                 None => previous_version(workload)?,
             };
-            change(Change::Revert(workload.name.clone(), Some(version)))
+            roll_back(call, [(workload.name.clone(), version)].into(), Vec::new())
         }
         ("POST", ["promote", path @ ..]) if is_group(state, path) => {
             Ok(receipt(Request::Promote(name(path)?), Vec::new()))
@@ -73,7 +75,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         ("GET", ["unknown"]) => {
             call.require_operator()?;
             let restored = state.restored.clone().unwrap_or_default();
-            let absent: std::collections::BTreeMap<_, _> = restored.absent_agents().collect();
+            let absent: BTreeMap<_, _> = restored.absent_agents().collect();
             ok(&json!({"tasks": restored.tasks, "volumes": restored.volumes, "absent": absent}))
         }
         ("POST", ["adopt", path @ ..]) => {
@@ -257,7 +259,7 @@ fn roll_back_group(call: &Call<'_>, path: &[&str]) -> Handled {
     let deployed = || members(call.state, &group).filter(|it| !is_one_off(it));
     let latest = deployed().map(|it| it.last_change().0).max();
     let touched = deployed().filter(|it| Some(it.last_change().0) == latest);
-    let (touched, mut changes, mut lines) = (Vec::from_iter(touched), Vec::new(), Vec::new());
+    let (touched, mut changes, mut lines) = (Vec::from_iter(touched), BTreeMap::new(), Vec::new());
     let has_neighbours = deployed().nth(1).is_some();
     for member in &touched {
         let (name, previous) = (&member.name, member.previous_version());
@@ -269,7 +271,7 @@ fn roll_back_group(call: &Call<'_>, path: &[&str]) -> Handled {
             );
             return Err(Error::new(409, message));
         }
-        changes.extend(previous.map(|it| Change::Revert(name.clone(), Some(it))));
+        changes.extend(previous.map(|version| (name.clone(), version)));
         lines.push(match previous {
             Some(version) => format!("{name}: returns to {version}"),
             None => format!("{name}: stays, since no other version has worked"),
@@ -282,36 +284,47 @@ fn roll_back_group(call: &Call<'_>, path: &[&str]) -> Handled {
         );
         return Err(Error::new(404, message));
     }
-    Ok(receipt(call.deploy(changes)?, lines))
+    roll_back(call, changes, lines)
+}
+
+fn roll_back(call: &Call<'_>, returns: BTreeMap<Name, Version>, changes: Vec<String>) -> Handled {
+    let reverts =
+        (returns.iter()).map(|(name, version)| Change::Revert(name.clone(), Some(*version)));
+    let request = call.deploy(reverts.collect())?;
+    Ok(completed(
+        request,
+        Receipt {
+            changes,
+            returns,
+            ..Receipt::default()
+        },
+    ))
 }
 
 fn receipt(request: Request, changes: Vec<String>) -> Reply {
-    receipt_with_warnings(request, changes, Vec::new(), Vec::new())
+    completed(
+        request,
+        Receipt {
+            changes,
+            ..Receipt::default()
+        },
+    )
 }
 
-fn receipt_with_warnings(
-    request: Request,
-    changes: Vec<String>,
-    edits: Vec<Edit>,
-    warnings: Vec<(String, String)>,
-) -> Reply {
-    let lines = warnings
-        .iter()
-        .map(|(path, text)| format!("warning: {path} {text}"));
-    let changes = lines.chain(changes).collect();
+/// Answers with a receipt, once that can have the deployment or the run of a request.
+fn completed(request: Request, mut receipt: Receipt) -> Reply {
+    let lines = (receipt.warnings.iter()).map(|(path, text)| format!("warning: {path} {text}"));
+    receipt.changes = lines.chain(receipt.changes).collect();
     Reply::after(request, |accepted, _| {
         let deployment = accepted
             .deployment
-            .as_ref()
-            .filter(|it| !it.steps.is_empty());
-        let deployment = deployment.map(|it| it.id.clone());
+            .iter()
+            .find(|deployment| !deployment.steps.is_empty());
         Response::json(&Receipt {
-            deployment,
+            deployment: deployment.map(|deployment| deployment.id.clone()),
             run: accepted.run,
-            changes,
-            warnings,
-            edits,
             conceals: true,
+            ..receipt
         })
     })
 }
@@ -489,16 +502,19 @@ fn deploy(call: &Call<'_>) -> Handled {
     if call.flag("optionalNetworks", false)? {
         found.leave_missing_networks(&call.backend.snapshot());
     }
+    found.keep_jobs_stopped(call.state);
     let unknown = found.unknown_dependencies(call.state);
     let misplaced = found.misplaced_volumes(call.state);
     let mut outside = found.outside_networks(call.state);
     // Only a client that may join these networks gets the warnings.
     outside.extend(found.contested_names(&call.backend.snapshot()));
     let warnings = found.warnings.iter().chain(&unknown).chain(&misplaced);
-    let pull = call.pull(&found.changes(Expect::Anything))?;
-    let pulls = |definition: &Definition| match &pull {
-        Some(Change::PullTag(tag)) => definition.spec.task.image() == Some(tag),
-        other => other.is_some(),
+    let requested = call.pulls(&found.changes(Expect::Anything))?;
+    let pulls = |definition: &Definition| {
+        requested.iter().any(|pull| match pull {
+            Change::PullTag(tag) => definition.spec.task.image() == Some(tag),
+            _ => true,
+        })
     };
     let endangered = found.endangered_data(call.state, pulls);
     let warnings = warnings
@@ -530,5 +546,11 @@ fn deploy(call: &Call<'_>) -> Handled {
         Expect::Anything
     };
     let request = call.deploy(found.changes(expect))?;
-    Ok(receipt_with_warnings(request, changes, edits, warnings).about(found))
+    let receipt = Receipt {
+        changes,
+        warnings,
+        edits,
+        ..Receipt::default()
+    };
+    Ok(completed(request, receipt).about(found))
 }

@@ -36,6 +36,8 @@ pub struct Destination {
     pub services: BTreeSet<String>,
     /// The volumes of the services that the project no longer has, each with such a service.
     pub held_volumes: BTreeMap<String, String>,
+    /// The volumes that services or jobs from other files have, such as one for backups.
+    pub foreign_volumes: BTreeSet<String>,
     /// The scheduler's name for each of [`Project::secrets`]. By default `GROUP/KEY`.
     pub secrets: BTreeMap<String, String>,
 }
@@ -51,6 +53,8 @@ pub struct Translation {
     pub warnings: Vec<String>,
     /// Lines that say what each mount has become.
     pub summary: Vec<String>,
+    /// The full name of one service for each tag to which users push their builds.
+    pub built: Vec<String>,
 }
 
 impl Project {
@@ -81,6 +85,15 @@ impl Project {
             definitions.push(value);
             origins.0.push(places);
         }
+        let built = self.services.iter().filter(|(_, service)| service.is_built);
+        let built: BTreeMap<_, _> = built
+            .filter_map(|(name, service)| {
+                Some((
+                    &service.image.as_ref()?.value,
+                    format!("{}/{name}", destination.group),
+                ))
+            })
+            .collect();
         report.check()?;
         let warnings = self
             .warnings
@@ -94,6 +107,7 @@ impl Project {
             origins,
             warnings,
             summary: mounts.summary().collect(),
+            built: built.into_values().collect(),
         })
     }
 }

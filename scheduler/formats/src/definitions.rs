@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use scheduler_core::request::{Change, Expect};
-use scheduler_core::spec::{Network, Problem, Spec};
+use scheduler_core::spec::{Kind, Network, Problem, Spec};
 use scheduler_core::state::{Runs, State};
 use scheduler_core::{Name, Timestamp, shell_word};
 use serde_json::Value;
@@ -154,6 +154,34 @@ impl Definitions {
         match name.is_plain() {
             true => self.groups.push((name, dependencies)),
             false => id.refuse(NOT_PLAIN),
+        }
+    }
+
+    /// Leaves the jobs stopped that a user has stopped, with a warning for each.
+    pub fn keep_jobs_stopped(&mut self, state: &State) {
+        for Definition {
+            name,
+            spec,
+            origins,
+        } in &mut self.workloads
+        {
+            let present = state
+                .workload(name)
+                .and_then(|workload| workload.spec().job());
+            if present.is_some_and(|job| job.stopped)
+                && spec.stops_with_group()
+                && let Kind::Job(job) = &mut spec.kind
+            {
+                job.stop();
+                let message = format!(
+                    "is stopped, and stays so. `mesos start {}` starts it",
+                    shell_word(name.as_str())
+                );
+                self.warnings.extend(
+                    job.stopped
+                        .then(|| origins.locate(&problem("name", &message))),
+                );
+            }
         }
     }
 

@@ -93,6 +93,7 @@ fn first_workload(mut found: Definitions) -> Workload {
         Arc::new(Revision {
             number: None,
             unresolved: None,
+            undo: None,
             version,
             config,
             spec,

@@ -56,12 +56,13 @@ impl Registry {
 
     /// Starts an open registry at a machine's address. It is cut off for good when that machine is turned off.
     pub fn start_on(machine: &Machine) -> Self {
+        Self::start_on_with(machine, &Access::default())
+    }
+
+    /// Starts a protected registry at a machine's address.
+    pub fn start_on_with(machine: &Machine, access: &Access) -> Self {
         Part::Machines.require_file(PROGRAM);
-        Self::serve(
-            machine.in_network(PROGRAM),
-            machine.ip(),
-            &Access::default(),
-        )
+        Self::serve(machine.in_network(PROGRAM), machine.ip(), access)
     }
 
     /// Starts an open registry at a host's loopback address, where Docker accepts plain HTTP.

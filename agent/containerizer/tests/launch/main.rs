@@ -165,6 +165,7 @@ impl Fixture {
             rules: Default::default(),
             image_user: None,
             image_settings: None,
+            kept_version: Default::default(),
             looks_up_image: false,
             has_result: false,
             task_data: Vec::new(),

@@ -83,8 +83,8 @@ pub(super) fn find(registry: &Registry, order: &PullOrder) -> io::Result<Login> 
         }
     }
     Ok(Login::anonymous(&format!(
-        "needs credentials, or has no such image: check the name, or add credentials for '{host}' to the agent's \
-         --docker_config or to the image's secret{notes}"
+        "needs credentials, or has no such image: check the name, or add credentials for '{host}' to the image's secret, \
+         such as TEAM/registry-login, or to the agent's --docker_config{notes}"
     )))
 }
 

@@ -178,6 +178,7 @@ fn the_root_changes_after_all_mounts_and_before_privileges_are_dropped() {
         is_read_only: true,
         first_process: Some(vec!["first".into()]),
         may_be_root: false,
+        kept_version: Default::default(),
         kept: vec![Kept {
             replaces: false,
             upload: "id".into(),

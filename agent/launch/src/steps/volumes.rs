@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::{StepError, failed};
-use crate::info::{Credentials, Kept, LaunchInfo, Root, Source, Volume};
+use crate::info::{Credentials, LaunchInfo, Root, Source, Volume};
 use crate::path_walk::Missing;
 use crate::system::{System, Update, Writer};
 
@@ -70,12 +70,12 @@ pub(super) fn prepare<S: System>(
     root: &Root,
     image: &S::Place,
 ) -> Result<(), StepError> {
-    let keeping = |it: &Kept| failed(format!("put '{}' into its volume", it.target.display()));
+    let keeping = |target: &Path| failed(format!("put '{}' into its volume", target.display()));
     let mut kept = Vec::new();
     for files in &root.kept {
         let part = Part::at(&files.target, &info.volumes);
         let missing = || io::Error::other("no persistent volume is mounted there");
-        kept.push(part.ok_or_else(missing).map_err(keeping(files))?);
+        kept.push(part.ok_or_else(missing).map_err(keeping(&files.target))?);
     }
     let mut mounts: Vec<_> = info.volumes.iter().filter_map(Part::of_mount).collect();
     // A volume in which a subpath has been created is no longer empty.
@@ -89,13 +89,17 @@ pub(super) fn prepare<S: System>(
         let writer = mount.writer(info, root);
         fill(system, image, mount, writer, &skipped).map_err(failed(step))?;
     }
-    for (files, part) in root.kept.iter().zip(&kept) {
+    let emptied = root.kept_version.undo.iter().flat_map(|undo| &undo.emptied);
+    let emptied = emptied.filter_map(|target| Some((None, Part::at(target, &info.volumes)?)));
+    for (files, part) in root.kept.iter().map(Some).zip(kept).chain(emptied) {
         let update = Update {
             files,
+            version: &root.kept_version,
+            target: part.target,
             subpath: &part.subpath,
             writer: part.writer(info, root),
         };
-        keep(system, image, &info.directory, part, &update).map_err(keeping(files))?;
+        keep(system, image, &info.directory, &part, &update).map_err(keeping(part.target))?;
     }
     Ok(())
 }

@@ -11,6 +11,7 @@ use scheduler_formats::status::{CopyAtStake, Receipt, RunInputs, Status};
 use tokio::time::sleep;
 
 use super::batch::{self, Resize};
+use super::left_files;
 use super::rollout::Watch;
 use super::sources::assignment;
 use super::subject::{Subject, whole};
@@ -65,6 +66,9 @@ pub(crate) struct Rollback {
     /// failed, and differs in more than the number of instances. The instance count is kept, and a disabled job stays disabled.
     #[arg(id = "to", value_name = "VERSION", value_parser = parse_version)]
     version: Option<String>,
+    /// Shows the versions and the files that would go, and changes nothing.
+    #[arg(long)]
+    dry_run: bool,
     #[command(flatten)]
     watch: Watch,
 }
@@ -144,10 +148,24 @@ pub(super) async fn change(
     query: &str,
     watch: &Watch,
 ) -> Result<(), Box<dyn Error>> {
+    let receipt = submit(scheduler, verb, name, query).await?;
+    watch.follow(scheduler, receipt.deployment).await?;
+    print_state(scheduler, name).await
+}
+
+async fn submit(
+    scheduler: &Scheduler<'_>,
+    verb: &str,
+    name: &Name,
+    query: &str,
+) -> Result<Receipt, Box<dyn Error>> {
     let path = format!("{verb}/{name}?force=true&{query}");
     let receipt: Receipt = scheduler.call(Method::POST, &path, Bytes::new()).await?;
     (receipt.changes.iter()).try_for_each(|line| print_text(&format!("{line}\n")))?;
-    watch.follow(scheduler, receipt.deployment).await?;
+    Ok(receipt)
+}
+
+async fn print_state(scheduler: &Scheduler<'_>, name: &Name) -> Result<(), Box<dyn Error>> {
     print_text(&match scheduler.select(name).await? {
         Selection::One(status) => headline(&status),
         Selection::Group(members) => overview(members),
@@ -193,12 +211,33 @@ impl Promote {
 
 impl Rollback {
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
-        let query = self
+        let version = self
             .version
-            .as_ref()
-            .map(|it| format!("version={it}"))
-            .unwrap_or_default();
-        change(scheduler, "rollback", &self.name, &query, &self.watch).await
+            .as_deref()
+            .map(|version| format!("&version={version}"));
+        let query = format!("dryRun={}{}", self.dry_run, version.unwrap_or_default());
+        let receipt = submit(scheduler, "rollback", &self.name, &query).await?;
+        if self.dry_run {
+            for (name, version) in &receipt.returns {
+                // The receipt of a group has these lines.
+                if receipt.changes.is_empty() {
+                    print_text(&format!("{name}: returns to {version}\n"))?;
+                }
+                left_files::preview_rollback(scheduler, name, *version).await?;
+            }
+            return print_text("That was a dry run: nothing was changed.\n");
+        }
+        let followed = self
+            .watch
+            .follow(scheduler, receipt.deployment.clone())
+            .await;
+        let mut restored = Ok(());
+        if receipt.deployment.is_some() && !self.watch.no_wait {
+            restored = left_files::after_rollback(scheduler.cluster, &receipt).await;
+        }
+        followed?;
+        print_state(scheduler, &self.name).await?;
+        Ok(restored?)
     }
 }
 

@@ -134,6 +134,7 @@ impl<'a> Group<'a> {
             volumes,
             services,
             held_volumes,
+            foreign_volumes,
             secrets,
         } = &mut self.destination;
         let own: BTreeSet<_> = self
@@ -174,6 +175,12 @@ impl<'a> Group<'a> {
             .into_iter()
             .filter_map(|it| in_group(&it.service).zip(it.consumers))
         {
+            if consumers
+                .iter()
+                .any(|consumer| foreign.iter().any(|job| job.name == *consumer))
+            {
+                foreign_volumes.insert(name.clone());
+            }
             let holder = consumers.into_iter().find(|it| dropped.contains(it));
             held_volumes.extend(holder.map(|it| (name.clone(), it)));
             volumes.insert(name);
@@ -242,6 +249,11 @@ impl<'a> Group<'a> {
         if !self.secrets.new_names().is_empty() {
             note(
                 "warning: a new value is not stored yet: deploy the Compose file once, or use `mesos secrets set`",
+            );
+        }
+        if !sources.built.is_empty() {
+            note(
+                "warning: a service file has no `build`, so deploy it with --pull to get a pushed image",
             );
         }
         print(service_file(self.translate()?.definitions).as_bytes())

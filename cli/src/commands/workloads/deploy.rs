@@ -31,7 +31,7 @@ pub(crate) struct Deploy {
     /// Looks for newer images under the same tags. With a service or job, only under its tag.
     #[arg(long, value_name = "NAME", num_args = 0..=1, require_equals = true, default_missing_value = "")]
     pull: Option<String>,
-    /// Applies a mounted folder's changes even if that removes files in its volume, or replaces those that a program has changed.
+    /// Also removes the files that a mounted folder no longer has, and replaces those that a program has changed. Saves both.
     #[arg(long)]
     replace_files: bool,
     /// Prints the changes and the resulting state as JSON, and the progress as standard error.
@@ -118,10 +118,13 @@ impl Deploy {
         sources
     }
 
-    /// Returns the value of the API's parameter `pull`.
-    fn pull_parameter(&self, sources: &Sources) -> Result<String, String> {
-        let Some(wanted) = self.pull.as_deref().filter(|name| !name.is_empty()) else {
-            return Ok(self.pull.is_some().to_string());
+    /// Returns the API's parameters `pull`.
+    fn pull_parameters(&self, sources: &Sources) -> Result<String, String> {
+        let built = sources.built.iter().map(|name| format!("&pull=/{name}"));
+        let wanted = match self.pull.as_deref() {
+            None => return Ok(built.collect()),
+            Some("") => return Ok("&pull=true".to_owned()),
+            Some(name) => name,
         };
         let found = sources.parse()?;
         let mut names = found
@@ -131,7 +134,8 @@ impl Deploy {
         let name = names.find(|name| *name == wanted || name.ends_with(&format!("/{wanted}")));
         let unknown =
             || format!("--pull names '{wanted}', which is no service or job of this deployment.");
-        Ok(format!("/{}", name.ok_or_else(unknown)?))
+        let named = format!("&pull=/{}", name.ok_or_else(unknown)?);
+        Ok(built.chain([named]).collect())
     }
 
     /// Posts definitions. A refusal names their places in `sources`.
@@ -143,8 +147,8 @@ impl Deploy {
         is_dry_run: bool,
     ) -> Result<Receipt, Box<dyn Error>> {
         let mut path = format!(
-            "workloads?force=true&dryRun={is_dry_run}&pull={}&optionalNetworks={}",
-            self.pull_parameter(sources)?,
+            "workloads?force=true&dryRun={is_dry_run}{}&optionalNetworks={}",
+            self.pull_parameters(sources)?,
             sources.has_optional_networks()
         );
         path.extend(
@@ -231,7 +235,7 @@ impl Deploy {
             print_text(&format!("{line}\n"))?;
         }
         if self.dry_run {
-            left_files::preview(scheduler, found, receipt, &sources.archives).await?;
+            left_files::preview_deployment(scheduler, found, receipt, &sources.archives).await?;
             return print_text("That was a dry run: nothing was changed.\n");
         }
         let has_waited = receipt.deployment.is_some() && !self.watch.no_wait;
@@ -241,7 +245,7 @@ impl Deploy {
             .await;
         let mut applied = Ok(());
         if has_waited {
-            applied = left_files::report(scheduler.cluster, found, receipt).await;
+            applied = left_files::after_deployment(scheduler.cluster, found, receipt).await;
         }
         followed?;
         self.conclude(scheduler, found, has_waited).await?;

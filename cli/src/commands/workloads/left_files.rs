@@ -1,14 +1,15 @@
-//! The files in volumes that keep a mounted folder's changes out, and the flag that replaces them.
+//! The files in volumes that a deployment or a rollback removes, leaves or is kept out by, and the flag that replaces them.
 
 use std::error::Error;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use client::cluster::Cluster;
-use extensions::image_settings::{LEFT_FILES, LeftFiles, ListedUpload};
-use scheduler_core::spec::{File, FileChanges, FileContent, Task, Volume};
+use extensions::image_settings::{LEFT_FILES, LeftFiles, ListedUpload, TriedChange};
+use scheduler_core::spec::{File, FileContent, Task, Volume};
+use scheduler_core::{Name, Version};
 use scheduler_formats::status::{EditEffect, Receipt, VolumeStatus};
-use scheduler_formats::{Definition, Definitions};
+use scheduler_formats::{Definition, Definitions, Document, Shown};
 use serde_json::Value;
 
 use super::large_files::{Archives, is_kept};
@@ -33,50 +34,29 @@ pub(super) fn replace_all(definitions: &mut Value) {
     }
 }
 
-fn kept_files(definition: &Definition) -> impl Iterator<Item = &File> {
-    let files = definition.spec.task.files.iter();
-    files.filter(|file| file.changes == FileChanges::Kept)
-}
-
 fn is_changed(receipt: &Receipt, definition: &Definition) -> bool {
     let mut edits = receipt.edits.iter();
     edits.any(|edit| edit.name == definition.name && edit.effect != EditEffect::Unchanged)
 }
 
-/// Prints the lists that the agents have put into the sandboxes of the definitions' tasks. Fails if a changed service
-/// lacks new or changed files.
-pub(super) async fn report(
+/// Prints what has become of the definitions' kept files. Fails if a changed service lacks new or changed files.
+pub(super) async fn after_deployment(
     cluster: &Cluster,
     found: &Definitions,
     receipt: &Receipt,
 ) -> Result<(), String> {
-    let keeps = |definition: &&Definition| kept_files(definition).next().is_some();
+    let keeps = |definition: &&Definition| definition.spec.task.kept_files().next().is_some();
     let keeping: Vec<_> = found.workloads.iter().filter(keeps).collect();
-    if keeping.is_empty() {
-        return Ok(());
-    }
-    let tasks = cluster.tasks().await.unwrap_or_default().tasks;
+    let names: Vec<_> = keeping.iter().map(|definition| &definition.name).collect();
     let mut result = Ok(());
-    for definition in keeping {
-        let name = &definition.name;
-        let Some(task) = tasks.iter().rfind(|it| it.name == name.task_name()) else {
-            continue;
-        };
-        // Most tasks have no such file.
-        let Ok(part) = cluster.read_sandbox(task, LEFT_FILES, 0).await else {
-            continue;
-        };
-        for left in part
-            .data
-            .lines()
-            .flat_map(serde_json::from_str::<LeftFiles>)
+    for (definition, reports) in keeping.iter().zip(reports(cluster, &names).await) {
+        let (name, is_changed) = (&definition.name, is_changed(receipt, definition));
+        for left in reports
+            .iter()
+            .filter(|left| is_changed || left.withheld.is_some())
         {
-            let what = match left.withheld {
-                Some(_) => "a mounted folder has got none of its changes, because of",
-                None => "these files in its volumes stay as they are",
-            };
-            note(&format!("{name}: {what}:{}\n{ADVICE}", describe(&left)));
-            if left.withheld > Some(0) && is_changed(receipt, definition) {
+            note(&describe_result(name, left));
+            if left.withheld > Some(0) && is_changed {
                 result = Err(format!("{name} runs with its former files."));
             }
         }
@@ -84,8 +64,49 @@ pub(super) async fn report(
     result
 }
 
-/// Says for each kept file or folder of a changed service whether its volume would get all changes, or none.
-pub(super) async fn preview(
+/// Prints what has become of the kept files in a rollback. Fails unless all are back.
+pub(super) async fn after_rollback(cluster: &Cluster, receipt: &Receipt) -> Result<(), String> {
+    let names: Vec<_> = receipt.returns.keys().collect();
+    let mut result = Ok(());
+    for (name, reports) in names.iter().zip(reports(cluster, &names).await) {
+        for left in &reports {
+            note(&describe_result(name, left));
+            if left.withheld.is_some() {
+                result = Err(format!(
+                    "{name} is back at its former version, but its files are not. Deploy that version's folder with --replace-files."
+                ));
+            }
+        }
+    }
+    result
+}
+
+/// Returns for each service or job the lists that its agent has put into the sandbox of its latest task.
+async fn reports(cluster: &Cluster, names: &[&Name]) -> Vec<Vec<LeftFiles>> {
+    if names.is_empty() {
+        return Vec::new();
+    }
+    let tasks = cluster.tasks().await.unwrap_or_default().tasks;
+    let mut all = Vec::new();
+    for name in names {
+        let mut reports = Vec::new();
+        // Most tasks have no such file.
+        if let Some(task) = tasks.iter().rfind(|task| task.name == name.task_name())
+            && let Ok(part) = cluster.read_sandbox(task, LEFT_FILES, 0).await
+        {
+            reports.extend(
+                part.data
+                    .lines()
+                    .flat_map(serde_json::from_str::<LeftFiles>),
+            );
+        }
+        all.push(reports);
+    }
+    all
+}
+
+/// Says for each kept file or folder of a changed service what would happen in its volume.
+pub(super) async fn preview_deployment(
     scheduler: &Scheduler<'_>,
     found: &Definitions,
     receipt: &Receipt,
@@ -95,49 +116,85 @@ pub(super) async fn preview(
         .workloads
         .iter()
         .filter(|definition| is_changed(receipt, definition));
-    let kept: Vec<_> = changed
-        .flat_map(|own| kept_files(own).map(move |file| (own, file)))
-        .collect();
-    if kept.is_empty() {
-        return Ok(());
-    }
-    let volumes: Vec<VolumeStatus> = scheduler.get("volumes").await?;
-    for (definition, file) in kept {
-        let FileContent::Upload(id) = &file.content else {
-            continue;
-        };
-        let Some((source, (folder, subpath))) =
-            archives.source(id).zip(place(&definition.spec.task, file))
-        else {
-            continue;
-        };
-        let upload = ListedUpload {
-            subpath,
-            target: file.path.clone().into(),
-            replaces: file.replaces,
-            list: launch::list_upload(source)?,
-        };
-        for copy in volumes
-            .iter()
-            .filter(|copy| is_mounted(copy, definition, folder))
-        {
-            let compared = async {
-                let client = client_of(scheduler.cluster, copy).await?;
-                Ok::<_, Box<dyn Error>>(client.compare(upload.clone()).await?)
-            };
-            let verdict = match compared.await {
-                Ok(None) => "would get all of its changes".to_owned(),
-                Ok(Some(left)) => format!(
-                    "would get none of its changes, because of:{}\n{ADVICE}",
-                    describe(&left)
-                ),
-                Err(error) => format!(
-                    "can't be compared with its volume on {}: {error}",
-                    copy.host
-                ),
-            };
-            print_text(&format!("{}: {} {verdict}\n", definition.name, file.path))?;
+    for definition in changed {
+        for file in definition.spec.task.kept_files() {
+            if let FileContent::Upload(id) = &file.content
+                && let Some(source) = archives.source(id)
+            {
+                let change = TriedChange::Upload {
+                    list: launch::list_upload(source)?,
+                    replaces: file.replaces,
+                };
+                preview(scheduler, definition, file, change).await?;
+            }
         }
+    }
+    Ok(())
+}
+
+/// Names the files that the return of a service or job to a version would remove from its volumes.
+pub(super) async fn preview_rollback(
+    scheduler: &Scheduler<'_>,
+    name: &Name,
+    version: Version,
+) -> Result<(), Box<dyn Error>> {
+    let shown: Shown = scheduler.get(&format!("definitions/{name}")).await?;
+    let document = Document::parse(shown.text.as_bytes()).map_err(|error| error.to_string())?;
+    // Only the short form has kept files, and it reads what it shows.
+    for definition in scheduler_formats::read(&document.value)
+        .iter()
+        .flat_map(|found| &found.workloads)
+    {
+        for file in definition.spec.task.kept_files() {
+            preview(scheduler, definition, file, TriedChange::Undo(version.0)).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Tries a change on each copy of the volume that has a kept file, and prints the result.
+async fn preview(
+    scheduler: &Scheduler<'_>,
+    definition: &Definition,
+    file: &File,
+    change: TriedChange,
+) -> Result<(), Box<dyn Error>> {
+    let Some((folder, subpath)) = place(&definition.spec.task, file) else {
+        return Ok(());
+    };
+    let usual = match change {
+        TriedChange::Upload { .. } => "would get all of its changes",
+        TriedChange::Undo(_) => "would get that version's files, unless a program has changed them",
+    };
+    let upload = ListedUpload {
+        subpath,
+        target: file.path.clone().into(),
+        change,
+    };
+    let volumes: Vec<VolumeStatus> = scheduler.get("volumes").await?;
+    for copy in volumes
+        .iter()
+        .filter(|copy| is_mounted(copy, definition, folder))
+    {
+        let compared = async {
+            let client = client_of(scheduler.cluster, copy).await?;
+            Ok::<_, Box<dyn Error>>(client.compare(upload.clone()).await?)
+        };
+        let verdict = match compared.await {
+            Ok(None) => usual.to_owned(),
+            Ok(Some(left)) if left.withheld.is_some() => {
+                format!(
+                    "would get none of its changes, because of:{}\n{ADVICE}",
+                    list(&left, "")
+                )
+            }
+            Ok(Some(left)) => format!("{usual}:{}", list(&left, "would be removed")),
+            Err(error) => format!(
+                "can't be compared with its volume on {}: {error}",
+                copy.host
+            ),
+        };
+        print_text(&format!("{}: {} {verdict}\n", definition.name, file.path))?;
     }
     Ok(())
 }
@@ -168,13 +225,42 @@ fn is_mounted(copy: &VolumeStatus, definition: &Definition, folder: &str) -> boo
     is_named && copy.is_in_force()
 }
 
-fn describe(left: &LeftFiles) -> String {
+fn describe_result(name: &Name, left: &LeftFiles) -> String {
+    let files = list(left, "was removed");
+    match left.withheld {
+        Some(_) => format!(
+            "{name}: a mounted folder has got none of its changes, because of:{files}\n{ADVICE}"
+        ),
+        None if left.paths.is_empty() => format!("{name}: in its volumes:{files}"),
+        None => format!(
+            "{name}: in its volumes:{files}\n`mesos deploy --replace-files` removes those that no program has changed, and saves them."
+        ),
+    }
+}
+
+/// Returns a line for each file. `removal` says whether a removed one is gone already.
+fn list(left: &LeftFiles, removal: &str) -> String {
     let mut text = String::new();
+    let fate = if left.withheld.is_some() {
+        ":"
+    } else {
+        " stays, although"
+    };
     for (path, cause) in &left.paths {
-        let _ = write!(text, "\n  {}: {cause}", path.escape_debug());
+        let _ = write!(text, "\n  {}{fate} {cause}", path.escape_debug());
     }
     if left.further > 0 {
         let _ = write!(text, "\n  and {} more", left.further);
+    }
+    for path in &left.removed {
+        let _ = write!(
+            text,
+            "\n  {} {removal}, and saved as .NAME.saved-N~",
+            path.escape_debug()
+        );
+    }
+    if left.further_removed > 0 {
+        let _ = write!(text, "\n  and {} more", left.further_removed);
     }
     text
 }

@@ -6,7 +6,9 @@ use std::io::{self, IsTerminal as _, Read as _};
 use bytes::Bytes;
 use clap::{Args, Subcommand};
 use http::Method;
+use runtime_core::text_file;
 use scheduler_core::Name;
+use scheduler_core::state::REGISTRY_LOGIN;
 use scheduler_formats::status::Receipt;
 use serde::Deserialize;
 
@@ -67,12 +69,12 @@ impl Secret {
                 restart,
                 watch,
             }) => {
+                let value = read_value(name)?;
+                let effect = effect(name, &value)?;
                 let () = scheduler
-                    .call(Method::PUT, &format!("secrets/{name}"), read_value(name)?)
+                    .call(Method::PUT, &format!("secrets/{name}"), value)
                     .await?;
-                print_text(&format!(
-                    "Set {name}. Tasks that start from now on get this value.\n"
-                ))?;
+                print_text(&format!("Set {name}. {effect}\n"))?;
                 match restart {
                     true => restart_users(scheduler, name, watch).await,
                     false => Ok(()),
@@ -107,6 +109,26 @@ async fn restart_users(
     }
     print_text(&format!("Restarting {}\n", receipt.changes.join(", ")))?;
     watch.follow(scheduler, receipt.deployment).await
+}
+
+/// Returns a sentence on the use of a new value. Refuses a group's login for registries that no agent could use.
+fn effect(name: &Name, value: &[u8]) -> Result<String, String> {
+    let Some((group, REGISTRY_LOGIN)) = name.as_str().rsplit_once('/') else {
+        return Ok("Tasks that start from now on get this value.".to_owned());
+    };
+    let config = serde_json::from_str(&text_file::decode(value))
+        .map_err(|error| format!("{name} must be JSON like Docker's config.json: {error}"))?;
+    let registries: Vec<_> = docker::credentials::stored_registries(&config).collect();
+    if registries.is_empty() {
+        let example = r#"{"auths": {"REGISTRY": {"username": "NAME", "password": "TOKEN"}}}"#;
+        return Err(format!(
+            "The input has no password, perhaps because Docker keeps it in a credential helper. Write {example}"
+        ));
+    }
+    Ok(format!(
+        "The services and jobs of {group} now log in with it to {}.",
+        registries.join(", ")
+    ))
 }
 
 fn read_value(name: &Name) -> Result<Bytes, Box<dyn Error>> {

@@ -48,6 +48,8 @@ pub(super) struct Sources {
     pub(super) summary: Vec<String>,
     /// The uploads that the definitions name.
     pub(super) archives: Archives,
+    /// The services whose tags each deployment looks up.
+    pub(super) built: Vec<String>,
     places: Places,
 }
 
@@ -149,6 +151,7 @@ impl SourceArguments {
                 definitions: Value::Array(definitions),
                 warnings,
                 summary: Vec::new(),
+                built: Vec::new(),
                 archives,
                 places: Places::Files { files, places },
             }),
@@ -261,6 +264,7 @@ impl Sources {
             definitions: translation.definitions.into(),
             warnings: translation.warnings,
             summary: translation.summary,
+            built: translation.built,
             archives,
             places: Places::Compose(translation.origins),
         })

@@ -194,6 +194,7 @@ pub(super) const fn result_word(result: &RunResult) -> &'static str {
         RunResult::Succeeded => "succeeded",
         RunResult::Failed(_) => "failed",
         RunResult::Killed => "killed",
+        RunResult::Cancelled => "cancelled",
         RunResult::Skipped => "skipped",
         RunResult::Unknown => "unknown",
     }

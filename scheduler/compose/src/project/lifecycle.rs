@@ -19,8 +19,8 @@ pub(crate) struct Lifecycle {
     pub(crate) restart: Option<At<Restart>>,
     pub(crate) mode: At<Mode>,
     pub(crate) replicas: Option<At<u32>>,
-    /// Whether an old instance ends before its successor starts.
-    pub(crate) stops_first: bool,
+    /// `None` if the file doesn't say.
+    pub(crate) update_order: Option<At<UpdateOrder>>,
     pub(crate) check: Option<At<HealthCheck>>,
     /// The use of the image's `HEALTHCHECK`, if the file has a `healthcheck` without a command.
     pub(crate) image_check: Option<At<ImageCheck>>,
@@ -52,6 +52,13 @@ pub(crate) enum Mode {
     Replicated,
     Global,
     Job,
+}
+
+/// The order in which an old instance ends and its successor starts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum UpdateOrder {
+    StartFirst,
+    StopFirst,
 }
 
 #[derive(Debug)]
@@ -120,10 +127,20 @@ impl Lifecycle {
             replicas: either(service.get("scale"), deploy.get("replicas"), |it| {
                 Some(it.at(it.whole()?))
             }),
-            stops_first: deploy.get("update_config").get("order").text() == Some("stop-first"),
+            update_order: update_order(deploy.get("update_config").get("order")),
             check,
         }
     }
+}
+
+fn update_order(field: Field<'_>) -> Option<At<UpdateOrder>> {
+    field.filled()?;
+    let order = field.parse("start-first or stop-first", |text| match text {
+        "start-first" => Some(UpdateOrder::StartFirst),
+        "stop-first" => Some(UpdateOrder::StopFirst),
+        _ => None,
+    });
+    Some(field.at(order?))
 }
 
 fn dependency(field: Field<'_>) -> Option<At<Dependency>> {

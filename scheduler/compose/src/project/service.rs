@@ -17,6 +17,8 @@ pub(crate) struct Service {
     pub(crate) place: Place,
     pub(crate) image: Option<At<String>>,
     pub(crate) always_pulls: bool,
+    /// Whether its users push their own builds to its tag.
+    pub(crate) is_built: bool,
     pub(crate) command: Option<At<Vec<String>>>,
     pub(crate) entrypoint: Option<At<Vec<String>>>,
     pub(crate) environment: At<BTreeMap<String, String>>,
@@ -93,6 +95,11 @@ impl Service {
             place: field.place.clone(),
             image: image(field),
             always_pulls: always_pulls(field.get("pull_policy")),
+            is_built: field.get("build").is_set()
+                && !matches!(
+                    field.get("pull_policy").filled(),
+                    Some("missing" | "if_not_present")
+                ),
             command: command(field.get("command")),
             entrypoint: command(field.get("entrypoint")),
             environment: field
@@ -147,8 +154,7 @@ impl Service {
 fn image(service: Field<'_>) -> Option<At<String>> {
     let (image, build) = (service.get("image").placed(), service.get("build"));
     match (&image, build.is_set()) {
-        (Some(_), false) => {}
-        (Some(_), true) => build.warn("has no effect: the agents pull the `image`, so push it first if it is your own"),
+        (Some(_), _) => {}
         (None, false) => service.refuse("needs an `image`"),
         (None, true) => build.refuse(
             "is not supported without `image`: add `image: REGISTRY/NAME`, and run `docker compose build --push` first",

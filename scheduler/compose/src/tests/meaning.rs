@@ -216,6 +216,12 @@ fn stop_first_lets_no_instances_overlap() {
 }
 
 #[test]
+fn start_first_is_passed_on_and_always_reverts() {
+    let web = Case::web("deploy: {update_config: {order: start-first}}").definition("web");
+    assert_eq!(web["rollout"], json!({"start_first": true}));
+}
+
+#[test]
 fn a_check_without_a_test_adjusts_that_of_the_image() {
     let of = |keys| Case::web(keys).definition("web")["image_health"].clone();
     assert_eq!(of("healthcheck: {retries: 9}"), json!({"failures": 9}));

@@ -282,7 +282,8 @@ impl<'a> Mounts<'a> {
     /// Returns a warning for each volume of the group that nobody mounts. Its data could seem lost.
     pub(super) fn unused_volumes(&self) -> impl Iterator<Item = String> {
         let all = self.destination.volumes.iter();
-        all.flat_map(|it| it.difference(&self.used)).map(|name| {
+        let unused = all.flat_map(|names| names.difference(&self.used));
+        unused.filter(|name| !self.destination.foreign_volumes.contains(*name)).map(|name| {
             format!("none of these services mounts the volume {name}. It keeps its data, and `mesos volumes` lists it")
         })
     }

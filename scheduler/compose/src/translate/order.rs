@@ -9,7 +9,7 @@ use super::definition::Definition;
 use super::time;
 use crate::node::At;
 use crate::project::lifecycle::{
-    Condition, HealthCheck, ImageCheck, Lifecycle, Mode, Restart, Test,
+    Condition, HealthCheck, ImageCheck, Lifecycle, Mode, Restart, Test, UpdateOrder,
 };
 use crate::project::{Project, Service};
 use crate::report::Report;
@@ -18,7 +18,7 @@ use crate::report::Report;
 const JOB_RETRIES: u32 = 20;
 const JOB_RETRY_DELAY_SECONDS: u32 = 5;
 
-/// The failures that a rollout allows a service which may start before its database is ready, and the longest delay
+/// The failures that a rollout allows a service while its database is starting too, and the longest delay
 /// after one. Together they give it about two minutes.
 const EARLY_FAILURES: u32 = 15;
 const EARLY_DELAY_SECONDS: u32 = 10;
@@ -240,15 +240,21 @@ impl<'a> Order<'a> {
             .as_ref()
             .map(|it| add_check(it, definition))
             .filter(|it| *it > ROLLOUT_TIMEOUT);
-        let none = lifecycle.stops_first.then_some(0);
+        let order = lifecycle.update_order.as_ref().map(|order| order.value);
+        let none = (order == Some(UpdateOrder::StopFirst)).then_some(0);
+        let starts_first = order == Some(UpdateOrder::StartFirst);
         let rollout = json!({
-            "max_failures": may_start_early.then_some(EARLY_FAILURES),
+            "early_failures": may_start_early.then_some(EARLY_FAILURES),
             "timeout": slow_check.map(time),
             "min_healthy": none,
             "max_over": none,
-            "revert": "unless-written",
+            "start_first": starts_first.then_some(true),
+            "revert": (!starts_first).then_some("unless-written"),
         });
         definition.set("rollout", &service.place, rollout);
+        if let Some(order) = &lifecycle.update_order {
+            definition.locate("/rollout/start_first", &order.place);
+        }
     }
 }
 

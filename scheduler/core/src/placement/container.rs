@@ -8,6 +8,7 @@ use messages::v1::{self, ContainerInfo, NetworkInfo, image, linux_info, network_
 
 use super::task_info::{TaskParts, inner_port, labels};
 use crate::spec::{Container, Engine, IpcMode, Linux, Network, Task, Volume, VolumeSource};
+use crate::state::registry_login;
 
 /// The CNI network that Marathon uses as the bridge of the Mesos containerizer.
 const MESOS_BRIDGE: &str = "mesos-bridge";
@@ -100,7 +101,8 @@ pub(super) fn mesos(parts: &TaskParts<'_>, task: &Task) -> ContainerInfo {
             r#type: image::Type::Docker.into(),
             docker: Some(image::Docker {
                 name,
-                config: container.pull_config.as_ref().map(|it| parts.secret(it)),
+                config: registry_login(parts.secrets, parts.name, task)
+                    .map(|login| parts.secret(login)),
                 ..image::Docker::default()
             }),
             cached: Some(!container.force_pull || container.resolved.is_some()),

@@ -5,7 +5,7 @@
 
 use std::fmt::Write as _;
 
-use extensions::image_settings::{self, REQUIREMENT_URI};
+use extensions::image_settings::{self, KeptVersion, REQUIREMENT_URI};
 use messages::v1::linux_info::IpcMode;
 use messages::v1::r_limit_info::RLimit;
 use messages::v1::{self, ContainerInfo, TaskInfo, command_info};
@@ -13,8 +13,8 @@ use messages::v1::{self, ContainerInfo, TaskInfo, command_info};
 use super::files;
 use super::task_info::TaskParts;
 use crate::spec::{
-    Command, ImageSettings, Network, PrivateNetwork, Probe, Tmpfs, Ulimit, Volume, VolumeSource,
-    stable_hash,
+    Command, Count, ImageSettings, Network, PrivateNetwork, Probe, Tmpfs, Ulimit, Volume,
+    VolumeSource, stable_hash,
 };
 
 /// Maximum length of the part of a host name that comes from the workload's name.
@@ -47,6 +47,13 @@ pub(super) fn apply(parts: &TaskParts<'_>, info: &mut TaskInfo) {
     }
     let mut checks = parts.revision.spec.health_checks().iter();
     let kept = files::kept(&task.files);
+    if !kept.is_empty() || parts.revision.undo.is_some() {
+        let version = KeptVersion {
+            number: Some(parts.revision.config.0),
+            undo: parts.revision.undo.clone(),
+        };
+        version.mark(&mut info.labels);
+    }
     let is_separated = task.private_network.iter().any(PrivateNetwork::separates);
     let has_settings = !settings.is_empty() || !kept.is_empty() || is_separated;
     if has_settings || checks.any(|it| matches!(it.probe, Probe::Program(_))) {
@@ -119,11 +126,13 @@ fn lasting_hostname(parts: &TaskParts<'_>) -> Option<String> {
     let is_on_host = |it: &Volume| {
         !it.read_only && matches!(&it.source, VolumeSource::Host(path) if path.starts_with('/'))
     };
+    let has_replicas = (parts.revision.spec.service())
+        .is_some_and(|service| matches!(service.count, Count::Fixed(2..)));
     let place = match &task.network {
         // Docker gives it the other container's name.
         Network::Named(name) if name.starts_with("container:") => return None,
-        // The data of a group's volume outlives the instance.
-        _ if task.needs_placeholder() => parts.name.as_str(),
+        // The data of a group's volume outlives the instance. Several instances must tell each other apart.
+        _ if task.needs_placeholder() && !has_replicas => parts.name.as_str(),
         // An instance keeps its ID when its volumes move.
         _ if task.has_persistent_volumes() => parts.instance.id.as_str(),
         _ if task.volumes.iter().any(is_on_host) => &parts.instance.agent.host,

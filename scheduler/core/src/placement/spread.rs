@@ -122,6 +122,7 @@ impl<'a> Placing<'a> {
         let service = revision.spec.service();
         let is_per_agent = service.is_some_and(|it| it.count == Count::PerAgent);
         let mut constraints = Constraints::of(&revision.spec.task);
+        let overlaps = workload.overlaps_on_volumes(revision);
         let mut loads = BTreeMap::<_, Load>::new();
         for instance in workload.instances.values() {
             let stays = if instance.volumes.is_empty() {
@@ -131,7 +132,9 @@ impl<'a> Placing<'a> {
                     && StopReason::for_replacing(workload, instance, revision, must_leave_agent)
                         .is_none()
             } else {
-                instance.keeps_volumes() && revision.spec.task.has_persistent_volumes()
+                instance.keeps_volumes()
+                    && revision.spec.task.has_persistent_volumes()
+                    && !(overlaps && instance.config != revision.config)
             };
             let load = loads.entry(instance.agent.id.clone()).or_default();
             if stays {

@@ -306,6 +306,7 @@ impl Case {
         let holder = self.instance(&"z".into(), "idle");
         let situation = Situation {
             shutdown: None,
+            has_started_early: false,
             wait: self.has("waits").then(|| Wait::For(Name::fixed("db"))),
             agents: parse(self.words).find_map(|(word, count)| (word == "agents").then_some(count)),
             draining: with("draining").collect(),

@@ -38,7 +38,7 @@ use model::TaskId;
 use crate::proxy::PublishedPort;
 use crate::spec::{Count, Kind, Service};
 use crate::state::{
-    Failure, Goal, Instance, Obstacle, Phase, PortFault, Revision, Stage, Uptime, Workload,
+    Goal, Instance, Obstacle, Phase, PortFault, Revision, Shutdown, Stage, Uptime, Workload,
 };
 use crate::{InstanceId, Name, Timestamp};
 use routes::Routes;
@@ -67,7 +67,9 @@ pub(crate) struct Situation<'a> {
     /// The destination's host for each instance whose volumes are being copied.
     pub(crate) moving: BTreeMap<&'a InstanceId, &'a str>,
     /// The end of its single instance, while the machine that has shut down with its files is away.
-    pub(crate) shutdown: Option<&'a Failure>,
+    pub(crate) shutdown: Option<&'a Shutdown>,
+    /// Whether its new instances may have failed because a service that it waits for is starting too.
+    pub(crate) has_started_early: bool,
     pub(crate) pinning: Pinning<'a>,
     pub(crate) unknown: Unknown<'a>,
     pub(crate) ports: PortFacts<'a>,
@@ -87,6 +89,8 @@ pub(crate) struct Situation<'a> {
 pub(crate) enum Wait {
     /// This service has to be rolled out first, or this job has to succeed.
     For(Name),
+    /// The run of this job with this number, which an earlier deployment has started, has to end first.
+    EarlierRun(Name, u64),
     /// An image has to be found first. The text says how far that is.
     Image(String),
     /// The agents have to tell a new leader which runs they have had.
@@ -206,6 +210,10 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
         Some(Wait::For(other)) if matches!(workload.stage, Stage::Waiting { .. }) => {
             (Some(Obstacle::Dependency(other.clone())), own.progress)
         }
+        Some(Wait::EarlierRun(job, number)) => (
+            Some(Obstacle::EarlierRun(job.clone(), *number)),
+            own.progress,
+        ),
         Some(Wait::Image(progress)) => (Some(Obstacle::Image(progress.clone())), own.progress),
         Some(Wait::Agents) => (Some(Obstacle::AskingAgents), own.progress),
         _ if is_unserved => (None, Progress::Ongoing),

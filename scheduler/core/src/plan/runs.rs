@@ -52,7 +52,23 @@ pub(super) fn plan(workload: &Workload, job: &Job, situation: &Situation<'_>) ->
     if let Some(run) = held.iter().find(|run| !attempted.contains(&run.number)) {
         plan.hold(run, workload, job, situation);
     }
-    for run in free.into_iter().take(allowed) {
+    // The runs of deployments never overlap, even if others may.
+    let of_deployments = || {
+        runs.active
+            .iter()
+            .filter(|run| run.cause.deployment().is_some())
+    };
+    let first = of_deployments()
+        .find(|run| attempted.contains(&run.number))
+        .or(of_deployments().find(|run| !run.is_held(doubt)));
+    let is_behind = |run: &Run| {
+        run.cause.deployment().is_some() && first.is_some_and(|first| first.number != run.number)
+    };
+    if let Some(first) = first.filter(|_| free.iter().any(|run| is_behind(run))) {
+        plan.obstacle
+            .get_or_insert(Obstacle::EarlierRun(workload.name.clone(), first.number));
+    }
+    for run in free.into_iter().filter(|run| !is_behind(run)).take(allowed) {
         if !attempted.contains(&run.number) && plan.is_due(run, job, situation) {
             match (&situation.wait, holder) {
                 _ if situation.unknown.is_asking => plan.obstacle = Some(Obstacle::AskingAgents),
@@ -271,7 +287,7 @@ impl Runs {
                 self.errors_since_success += 1;
                 self.last_error = Some(now);
             }
-            RunResult::Killed | RunResult::Skipped | RunResult::Unknown => {}
+            RunResult::Killed | RunResult::Cancelled | RunResult::Skipped | RunResult::Unknown => {}
         }
         // A run that is killed between two attempts still has the output of the earlier one.
         let last = attempt.map(|it| (it.task_id.clone(), it.agent.id.clone()));

@@ -150,9 +150,10 @@ impl<'a> Planner<'a, '_> {
     }
 
     /// Does the same for a service with persistent volumes, whose instances must stop before they
-    /// start anew.
+    /// start anew, unless the service starts first.
     fn fill_in_place(&mut self) -> usize {
-        let placed = self.choose_placed();
+        let overlaps = self.workload.overlaps_on_volumes(self.target);
+        let placed = self.choose_placed(overlaps);
         let ids = BTreeSet::from_iter(placed.iter().map(|it| &it.instance.id));
         for instance in self.workload.tasks() {
             if is_ending(instance) {
@@ -163,6 +164,9 @@ impl<'a> Planner<'a, '_> {
                     let member = self.member(instance, true);
                     self.members.push(member);
                 }
+            } else if overlaps && self.is_outdated_placeholder(instance) {
+                let member = self.member(instance, true);
+                self.members.push(member);
             } else if !ids.contains(&instance.id) {
                 self.retire(instance, StopReason::Surplus);
             }
@@ -182,7 +186,7 @@ impl<'a> Planner<'a, '_> {
             }
         }
         let (min_available, max_total) = self.capacity();
-        if earlier > 0 {
+        if earlier > 0 || overlaps {
             let tasks = self.members.len() + self.ending.len() + self.plan.launch.len();
             missing = missing.min(max_total.saturating_sub(tasks));
         }
@@ -233,7 +237,7 @@ impl<'a> Planner<'a, '_> {
 
     /// Returns the instances with volumes that should run, and makes the others spares. A spare stays
     /// one until more instances are wanted, so that the same data is served.
-    fn choose_placed(&mut self) -> Vec<Member<'a>> {
+    fn choose_placed(&mut self, overlaps: bool) -> Vec<Member<'a>> {
         let workload = self.workload;
         let mut spares = workload.spares.clone();
         spares.retain(|id| {
@@ -242,7 +246,10 @@ impl<'a> Planner<'a, '_> {
                 .get(id)
                 .is_some_and(|it| it.keeps_volumes())
         });
-        let holders = workload.volume_holders().collect::<Vec<_>>();
+        let mut holders = workload.volume_holders().collect::<Vec<_>>();
+        if overlaps {
+            self.leave_outdated(&mut holders);
+        }
         spares.truncate(holders.len().saturating_sub(self.wanted));
         let resting = BTreeSet::from_iter(spares.iter().cloned());
         let placed = holders.into_iter().filter(|it| !resting.contains(&it.id));
@@ -251,6 +258,28 @@ impl<'a> Planner<'a, '_> {
         spares.extend(surplus.iter().map(|it| it.instance.id.clone()));
         self.plan.spares = (spares != workload.spares).then_some(spares);
         placed
+    }
+
+    fn is_outdated_placeholder(&self, instance: &Instance) -> bool {
+        instance.config != self.target.config && instance.has_only_placeholder()
+    }
+
+    /// Takes out the instances whose successors start beside them. A missing instance takes the place of one that has
+    /// ended, and the other ended ones give their reservations back.
+    fn leave_outdated(&mut self, holders: &mut Vec<&'a Instance>) {
+        let outdated = holders.extract_if(.., |holder| self.is_outdated_placeholder(holder));
+        let ended: Vec<_> = outdated
+            .filter(|holder| holder.phase == Phase::Idle)
+            .collect();
+        for instance in ended {
+            if holders.len() < self.wanted {
+                holders.push(instance);
+            } else {
+                self.plan
+                    .stop
+                    .push((instance.id.clone(), StopReason::Wiped));
+            }
+        }
     }
 
     fn reason_to_replace(&self, instance: &Instance) -> Option<StopReason> {
@@ -520,7 +549,13 @@ impl<'a> Planner<'a, '_> {
             return Progress::Ongoing;
         };
         let (rollout, failures) = (self.service.rollout, self.workload.rollout_failures);
-        if rollout.max_failures.is_some_and(|most| failures >= most) {
+        let early = rollout
+            .early_failures
+            .filter(|_| self.situation.has_started_early);
+        if early
+            .or(rollout.max_failures)
+            .is_some_and(|most| failures >= most)
+        {
             let last = self.workload.last_failure.as_ref();
             let message = last.map_or("", |failure| &failure.message);
             return Progress::Failed(format!("{failures} new instances have failed: {message}"));

@@ -82,7 +82,7 @@ impl StopReason {
         let may_serve = instance.phase == Phase::Running
             && instance.is_healthy() != Some(false)
             && (!instance.ports.is_empty() || workload.spec_of(instance).is_member())
-            && instance.volumes.is_empty();
+            && (instance.volumes.is_empty() || workload.overlaps_on_volumes(workload.serving()));
         let service = workload.spec().service().filter(|_| can_wait && may_serve);
         service.map_or(Duration::ZERO, |service| service.rollout.handover)
     }

@@ -56,7 +56,8 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// Format 11 has added the revision, the open takeover, the causes of runs, the doubt after a restore, the result `Unknown`, the details
 /// of failures, and checks at the proxy's address. Format 12 has replaced the revision and the takeover by the lineage. It has
 /// added the segments of networks, internal services,
-/// external volumes, dropped capabilities, limits on processes, stop signals and further hosts.
+/// external volumes, dropped capabilities, limits on processes, stop signals, further hosts, `start_first`, the undoing of
+/// uploads, cancelled runs, and the time of a shutdown that has left a container's files.
 const FORMAT: u32 = 12;
 
 /// Earlier formats had another layout in ZooKeeper, which a scheduler replaces before it can read their records.
@@ -155,6 +156,8 @@ struct WorkloadRecord {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     former_ports: BTreeMap<u16, FormerPort>,
     stable: Option<Version>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    uploaded: Option<Version>,
     rollout_failures: u32,
     delay: Option<Delay>,
     last_failure: Option<Failure>,
@@ -221,6 +224,7 @@ impl WorkloadRecord {
             used_ports: workload.used_ports.clone(),
             former_ports: workload.former_ports.clone(),
             stable: workload.stable,
+            uploaded: workload.uploaded,
             rollout_failures: workload.rollout_failures,
             delay: workload.delay,
             last_failure: workload.last_failure.clone(),
@@ -539,6 +543,7 @@ fn load_workload(
         gates: record.gates,
         outcomes,
         stable: record.stable,
+        uploaded: record.uploaded,
         rollout_failures: record.rollout_failures,
         restarts: record.restarts,
         delay: record.delay,

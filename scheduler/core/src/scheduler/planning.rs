@@ -9,8 +9,8 @@ use runtime_core::Env;
 
 use super::handle::claims::Claimer;
 use super::handle::{
-    claims, deployments, images, plans, proxies, rebalancing, recall, reconciliation, restore,
-    rollouts, runs, used_ports, volumes,
+    claims, deployment_runs, deployments, images, plans, proxies, rebalancing, recall,
+    reconciliation, restore, rollouts, runs, used_ports, volumes,
 };
 use super::needs::Needs;
 use super::situation::fit::Fit;
@@ -141,6 +141,7 @@ impl Scheduler {
         let (store, session) = (&mut self.store, &self.session);
         // These steps change the workload, and so come before its plan, which only reads it.
         runs::advance(store, &self.agents, name, turn);
+        deployment_runs::cancel_unwanted(store, name, turn);
         volumes::discard_wiped(store, name, turn.now);
         images::release_files(store, &mut self.images, name);
         // A run that is added before the agents have answered may get the number of a lost one.

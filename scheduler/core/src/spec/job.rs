@@ -70,7 +70,8 @@ pub struct After {
 }
 
 impl Job {
-    pub(crate) const fn stop(&mut self) {
+    /// Disables it until `mesos start`, unless it is disabled already.
+    pub const fn stop(&mut self) {
         self.stopped |= !self.disabled;
         self.disabled = true;
     }

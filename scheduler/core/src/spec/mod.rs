@@ -110,6 +110,12 @@ impl Spec {
         self.job().is_some_and(|job| job.resume)
     }
 
+    /// Returns whether it is a service that asks for its old instances to serve until the new ones are available.
+    pub fn starts_first(&self) -> bool {
+        self.service()
+            .is_some_and(|service| service.rollout.starts_first)
+    }
+
     /// Returns whether it is a service whose instances are groups of containers.
     pub fn is_pod(&self) -> bool {
         self.task.pod.is_some()

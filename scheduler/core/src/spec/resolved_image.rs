@@ -228,7 +228,9 @@ impl Spec {
     fn change_if_valid(&mut self, change: impl FnOnce(&mut Self)) -> bool {
         let mut changed = self.clone();
         change(&mut changed);
-        let is_valid = changed.problems().is_empty();
+        // An order must not cost a service the volume of its data. Such a deployment fails instead.
+        let is_valid = (changed.problems().iter())
+            .all(|problem| problem.path == super::validate::START_FIRST_PATH);
         if is_valid {
             *self = changed;
         }

@@ -90,6 +90,12 @@ pub struct Rollout {
     pub handover: Duration,
     /// Number of failed new instances at which the deployment fails. `None` keeps trying.
     pub max_failures: Option<u32>,
+    /// The number that applies instead while a service that this one waits for is starting too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub early_failures: Option<u32>,
+    /// Whether an instance's successor starts beside it even on the same volumes of the group.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub starts_first: bool,
     /// Time without a newly available instance after which the deployment fails.
     pub progress_timeout: Option<Duration>,
     /// Whether a failed deployment returns to the latest version that was deployed successfully.
@@ -198,6 +204,8 @@ impl Default for Rollout {
             min_uptime: Duration::from_secs(3),
             handover: Duration::from_secs(3),
             max_failures: Some(3),
+            early_failures: None,
+            starts_first: false,
             progress_timeout: Some(Duration::from_secs(600)),
             auto_revert: true,
             spares_data: false,

@@ -12,7 +12,7 @@ use thiserror::Error;
 
 use super::{
     Checker, Command, Constraint, Count, Engine, HostPort, IpcMode, Job, Kind, Network, Operator,
-    PortRef, Probe, Restart, Service, Spec, Task, Trigger,
+    Port, PortRef, Probe, Restart, Service, Spec, Task, Trigger,
 };
 use crate::Timestamp;
 use crate::placement::whole_match;
@@ -51,6 +51,9 @@ impl Problem {
         }
     }
 }
+
+/// The path of the problems that only [`Rollout::starts_first`](super::Rollout::starts_first) causes.
+pub(super) const START_FIRST_PATH: &str = "rollout/start_first";
 
 impl Spec {
     /// Returns the mistakes that can be found without the state.
@@ -291,6 +294,23 @@ impl Problems {
             "rollout/max_failures",
             "must be 1 or more",
         );
+        self.require(
+            rollout.early_failures != Some(0),
+            "rollout/early_failures",
+            "must be 1 or more",
+        );
+        if rollout.starts_first {
+            let message = "can't start a second instance beside one with a volume of its own, also for an image's VOLUME: \
+                           give each volume a name, or remove this key";
+            self.require(
+                task.own_volumes().next().is_none(),
+                START_FIRST_PATH,
+                message,
+            );
+            let message = "can't start a second instance on the same port of the machine: publish the port, or remove this key";
+            let is_fixed = |port: &Port| matches!(port.host, HostPort::Fixed(_));
+            self.require(!task.ports.iter().any(is_fixed), START_FIRST_PATH, message);
+        }
         let can_overlap =
             !has_volumes && !service.is_singleton() && service.count != Count::PerAgent;
         self.require(

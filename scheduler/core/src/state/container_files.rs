@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Phase, Revision, Workload};
 use crate::spec::{Count, Service};
-use crate::{InstanceId, Version};
+use crate::{InstanceId, Timestamp, Version};
 
 /// The files of one container. The next task of the same definition on that agent gets them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,9 +26,18 @@ pub struct ContainerFiles {
     /// Whether no task has started with them yet, so that nothing is in them.
     #[serde(default)]
     pub is_blank: bool,
-    /// Whether their agent has ended that task for a shutdown or a drain.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub was_interrupted: bool,
+    /// Set from a shutdown or a drain of their agent until another task starts with them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shutdown: Option<Shutdown>,
+}
+
+/// The end of a task by its own agent, which keeps the container's files.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Shutdown {
+    /// Time of that end.
+    pub time: Timestamp,
+    /// The agent's host name.
+    pub host: String,
 }
 
 impl Workload {
@@ -54,13 +63,13 @@ impl Workload {
     }
 
     /// Records that an agent has ended a task, whose files stay there.
-    pub(crate) fn interrupt_files(&mut self, task: &TaskId) {
+    pub(crate) fn interrupt_files(&mut self, task: &TaskId, shutdown: Shutdown) {
         let mut all = self.container_files.iter();
         let own = all.find(|(_, files)| files.task_id == *task && !files.is_blank);
         if let Some(id) = own.map(|(id, _)| id.clone())
             && let Some(files) = self.container_files.get_mut(&id)
         {
-            files.was_interrupted = true;
+            files.shutdown.get_or_insert(shutdown);
         }
     }
 
@@ -70,7 +79,9 @@ impl Workload {
             (self.instances.get(&it.instance)).is_some_and(|it| it.config != target.config)
         };
         let mut all = self.container_files.values();
-        all.any(|it| self.uses(it) && is_outdated(it) && self.suits(it, target))
+        // A rollback only needs new tasks for the files in its volumes, and keeps its order.
+        !(target.undo.is_some() && target.spec.starts_first())
+            && all.any(|it| self.uses(it) && is_outdated(it) && self.suits(it, target))
     }
 
     /// Returns the files that no task will get again: those of replaced versions, and those beyond the number of instances.

@@ -119,6 +119,8 @@ pub enum RunResult {
     Failed(String),
     /// A user has killed it.
     Killed,
+    /// Its deployment has ended before its next attempt.
+    Cancelled,
     /// It would have started too late.
     Skipped,
     /// It may have run before a restore, and no agent can tell.

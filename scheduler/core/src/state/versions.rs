@@ -1,6 +1,7 @@
 //! The choice of the version to which a rollback returns.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Outcome, Revision, RunResult, Workload};
@@ -8,8 +9,8 @@ use crate::Version;
 use crate::spec::{Count, Kind, Spec};
 
 impl Workload {
-    /// Returns the latest version that differs in more than its scale, and has not failed. A cancelled version is
-    /// chosen only if no other has succeeded, and never if it has a job or a canary.
+    /// Returns the latest version that differs in more than its scale, and has not failed. A cancelled or untried
+    /// version is chosen only if no other has succeeded. A cancelled one is never chosen if it has a job or a canary.
     pub fn previous_version(&self) -> Option<Version> {
         if let Some(serving) = self.target().filter(|_| !self.gates.is_empty())
             && serving.spec.service().is_some()
@@ -22,6 +23,9 @@ impl Workload {
             BTreeSet::from_iter(all().filter(|it| self.has_failed(it)).map(|it| it.config));
         let has_worked = |it: &Revision| match (self.outcomes.get(&it.version), it.spec.service()) {
             (Some(Outcome::Failed { .. }), _) | (Some(Outcome::Cancelled), None) => None,
+            (Some(Outcome::Succeeded), _) if self.is_untried(it) => {
+                (!failed.contains(&it.config)).then_some(false)
+            }
             (None, None) | (Some(Outcome::Succeeded), _) => Some(true),
             (Some(Outcome::Cancelled), Some(service)) => {
                 let has_gates = !service.jobs.is_empty() || service.rollout.canary > 0;
@@ -30,8 +34,7 @@ impl Workload {
             // An earlier release has forgotten the outcome. No version after the stable one has succeeded.
             (None, _) => (Some(it.version) <= self.stable).then_some(true),
         };
-        let others =
-            all().filter(|it| self.differs_from(&it.spec) && !self.only_stops_a_failure(it));
+        let others = all().filter(|it| self.differs_from(&it.spec));
         let ranks = others.filter_map(|it| Some((has_worked(it)?, it.version)));
         ranks.max().map(|(_, version)| version)
     }
@@ -76,17 +79,22 @@ impl Workload {
             .is_some_and(|((_, before), after)| before.spec == after.spec)
     }
 
-    /// Returns whether a version has scaled a failed configuration to 0. It succeeds, but is no good version.
-    pub(crate) fn only_stops_a_failure(&self, revision: &Revision) -> bool {
-        let mut same = self
-            .revisions
-            .values()
-            .filter(|it| it.config == revision.config);
-        revision
-            .spec
-            .service()
-            .is_some_and(|it| it.count == Count::Fixed(0))
-            && same.any(|it| self.has_failed(it))
+    /// Returns whether a version has no instances, and none of its configuration has worked. It succeeds, but is no good version.
+    pub(crate) fn is_untried(&self, revision: &Revision) -> bool {
+        let runs_nothing = |revision: &Revision| {
+            (revision.spec.service()).is_some_and(|service| service.count == Count::Fixed(0))
+        };
+        let has_worked = |other: &&Arc<Revision>| {
+            self.stable == Some(other.version)
+                || !runs_nothing(other)
+                    && self.outcomes.get(&other.version) == Some(&Outcome::Succeeded)
+        };
+        runs_nothing(revision)
+            && !self
+                .revisions
+                .values()
+                .filter(has_worked)
+                .any(|other| other.config == revision.config)
     }
 
     /// Returns whether a job's last run has succeeded, and a deployment of its present definition has, too.

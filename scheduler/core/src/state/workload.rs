@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use extensions::ends::Details;
+use extensions::image_settings::Undo;
 use extensions::images::FilesId;
 use imbl::OrdMap;
 use messages::v1::TaskState;
@@ -59,6 +60,8 @@ pub struct Workload {
     pub outcomes: OrdMap<Version, Outcome>,
     /// The latest version that has succeeded.
     pub stable: Option<Version>,
+    /// The version of the latest task that was launched with uploads for its volumes.
+    pub uploaded: Option<Version>,
     /// Number of instances of the current version that have failed since its deployment began.
     pub rollout_failures: u32,
     /// The backoff of a service whose instances keep ending.
@@ -121,6 +124,8 @@ impl Stage {
 pub enum Obstacle {
     /// This service has to be rolled out first, or this job has to succeed.
     Dependency(Name),
+    /// An earlier deployment has started the run of this job with this number, which has to end first.
+    EarlierRun(Name, u64),
     /// Agents look for its image, or for another one of its deployment. The text says how far its own is.
     Image(String),
     /// Its canaries are available, and wait for a user's decision.
@@ -191,6 +196,9 @@ pub struct Revision {
     /// The reason why no agent could resolve its image, if a user can change that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unresolved: Option<String>,
+    /// Set if a rollback has introduced its configuration, and later versions had other uploads for its volumes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undo: Option<Undo>,
 }
 
 impl Revision {
@@ -203,6 +211,7 @@ impl Revision {
             spec,
             author: None,
             unresolved: None,
+            undo: None,
         }
     }
 }
@@ -383,6 +392,7 @@ impl Workload {
             gates: Gates::default(),
             outcomes: OrdMap::new(),
             stable: None,
+            uploaded: None,
             rollout_failures: 0,
             delay: None,
             last_failure: None,
@@ -454,6 +464,13 @@ impl Workload {
             let task = &self.spec_of(instance).task;
             task.writes_to_volumes() && Some(task.program_hash()) != proven
         })
+    }
+
+    /// Returns whether the instances of `target` start beside the outdated ones, on the same volumes of the group.
+    pub(crate) fn overlaps_on_volumes(&self, target: &Revision) -> bool {
+        target.spec.starts_first()
+            && target.spec.task.needs_placeholder()
+            && !self.restarts_in_place(target)
     }
 
     /// Returns whether the version that should run has an instance on each agent.

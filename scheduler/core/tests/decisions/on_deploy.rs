@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use messages::v1::TaskState;
-use scheduler_core::plan::StopReason;
 use scheduler_core::request::{Change, Request};
 use scheduler_core::spec::{After, Job, Restart, Spec, Trigger};
-use scheduler_core::state::{Obstacle, Outcome, RunResult, Stage};
+use scheduler_core::state::{Obstacle, Outcome, Stage};
 
 use crate::cluster::{Cluster, job, name, put, service};
 use crate::gates::{force, launches, task_of};
@@ -14,7 +13,7 @@ use crate::group_volumes::with;
 use crate::networks::{self, private};
 use crate::rollouts::with_and_without_failovers;
 
-fn on_deploy(command: &str, services: &[&str], jobs: &[&str]) -> Spec {
+pub(crate) fn on_deploy(command: &str, services: &[&str], jobs: &[&str]) -> Spec {
     let after = After {
         dependencies: services.iter().map(|it| name(it)).collect(),
         jobs: jobs.iter().map(|it| name(it)).collect(),
@@ -144,39 +143,28 @@ fn a_job_does_not_run_after_a_service_that_has_failed() {
 }
 
 #[test]
-fn a_new_definition_ends_the_run_of_the_former_one() {
+fn a_new_definition_waits_until_a_user_kills_the_hung_run_of_the_former_one() {
     with_and_without_failovers(2, |cluster| {
         force(cluster, chain("db", "hang", "web"));
         cluster.pass(20);
-        let fixed = put("migrate", on_deploy("work", &["db"], &[]));
-        assert_eq!(outcome(cluster, vec![fixed]), Outcome::Succeeded);
+        let id = force(
+            cluster,
+            vec![put("migrate", on_deploy("work", &["db"], &[]))],
+        );
+        cluster.pass(60);
+        assert_eq!(launches(cluster), ["db", "hang"]);
+        end(cluster, "hang", TaskState::TaskKilled);
+        assert_eq!(cluster.finish(&id, |_| {}), Outcome::Succeeded);
+        cluster.pass(10);
         assert_eq!(
             launches(cluster),
             ["db", "hang", "work", "work", "web", "worker"]
         );
-        let history = &cluster.workload("migrate").runs.history;
-        assert_eq!(history[0].result, RunResult::Killed);
     });
 }
 
 #[test]
-fn a_run_that_a_new_definition_ends_is_not_said_to_be_killed_by_a_user() {
-    let mut cluster = Cluster::new(2);
-    force(
-        &mut cluster,
-        vec![put("migrate", on_deploy("hang", &[], &[]))],
-    );
-    cluster.pass(5);
-    force(
-        &mut cluster,
-        vec![put("migrate", on_deploy("work", &[], &[]))],
-    );
-    cluster.pass(5);
-    assert_eq!(cluster.stops, [StopReason::Outdated]);
-}
-
-#[test]
-fn taking_a_job_back_ends_its_run_and_the_versions_that_wait_for_it() {
+fn taking_a_job_back_leaves_its_run_and_ends_the_versions_that_wait_for_it() {
     for cancels in [false, true] {
         with_and_without_failovers(2, |cluster| {
             outcome(cluster, chain("db", "work", "v1"));
@@ -192,7 +180,7 @@ fn taking_a_job_back_ends_its_run_and_the_versions_that_wait_for_it() {
                 force(cluster, vec![Change::Revert(name("migrate"), version)]);
             }
             cluster.pass(30);
-            assert_eq!(["hang", "v1", "v2"].map(|it| cluster.count(it)), [0, 1, 0]);
+            assert_eq!(["hang", "v1", "v2"].map(|it| cluster.count(it)), [1, 1, 0]);
             assert_eq!(runs(cluster), [2, 1]);
             assert!(cluster.scheduler.state().deployments.is_empty());
         });

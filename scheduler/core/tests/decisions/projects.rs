@@ -2,6 +2,7 @@
 
 use messages::v1::TaskState;
 use messages::v1::task_status::Reason;
+use scheduler_core::records;
 use scheduler_core::request::Change;
 use scheduler_core::spec::{Job, Kind, Spec};
 use scheduler_core::state::{Obstacle, Outcome};
@@ -202,6 +203,57 @@ fn a_service_with_kept_files_waits_for_a_machine_that_reboots() {
     cluster.pass(20);
     assert_eq!(files(cluster).len(), 1);
     assert_eq!(cluster.launched[1].agent_id, cluster.launched[0].agent_id);
+}
+
+#[test]
+fn a_launch_that_is_lost_in_the_shutdown_does_not_end_the_wait() {
+    let cluster = &mut cluster(2);
+    let spec = with_image("app:1", "web", 1, |service| service.keeps_files = true);
+    cluster.deploy(put("shop/web", spec));
+    let home = cluster.agents()[0].to_owned();
+    let task = cluster.tasks_on(&home).remove(0);
+    cluster.running.remove(&task);
+    cluster.is_silent = true;
+    cluster.send(&task, TaskState::TaskKilled, |status| {
+        status.uuid = Some(vec![7; 16].into());
+        status.set_reason(Reason::AgentDraining);
+    });
+    cluster.pass(3);
+    let lost = cluster.launched[1].task_id.value.clone();
+    cluster.away.insert(home);
+    cluster.running.remove(&lost);
+    cluster.is_silent = false;
+    cluster.send(&lost, TaskState::TaskDropped, |status| status.uuid = None);
+    cluster.pass(120);
+    assert_eq!(cluster.launched.len(), 2);
+
+    cluster.heal();
+    cluster.pass(20);
+    assert_eq!(cluster.launched[2].agent_id, cluster.launched[0].agent_id);
+}
+
+#[test]
+fn the_wait_for_a_reboot_outlasts_the_upgrade_from_format_11() {
+    let cluster = &mut cluster(2);
+    shut_down(cluster);
+    let state = cluster.scheduler.state();
+    let mut stored = records::dump(state);
+    for value in stored.values_mut() {
+        let Ok(mut record) = serde_json::from_slice::<serde_json::Map<_, _>>(value) else {
+            continue;
+        };
+        if record.remove("shutdown").is_some() {
+            record.insert("was_interrupted".to_owned(), true.into());
+        }
+        record
+            .entry("format")
+            .and_modify(|format| *format = 11.into());
+        *value = serde_json::to_vec(&record).unwrap();
+    }
+    let web = name("shop/web");
+    let files = &records::load(&stored).unwrap().workloads[&web].container_files;
+    assert!(files.values().all(|files| files.shutdown.is_some()));
+    assert_eq!(*files, state.workloads[&web].container_files);
 }
 
 #[test]

@@ -221,12 +221,13 @@ fn rollout(field: &Field<'_>, task: &Task, count: Count, is_singleton: bool) -> 
         .iter()
         .any(|it| matches!(it.host, HostPort::Fixed(_)));
     let get = |key| field.get(key).gives(&format!("rollout/{key}"));
+    let starts_first = get("start_first").is_on();
     if is_singleton {
         (usual.min_healthy, usual.max_over) = (0.0, 0.0);
-        for key in ["min_healthy", "max_over"] {
+        for key in ["min_healthy", "max_over", "start_first"] {
             get(key).forbid("can't be combined with 'singleton', which stops first");
         }
-    } else if task.has_persistent_volumes() {
+    } else if task.has_persistent_volumes() && !starts_first {
         // One instance with volumes may always stop, so this also suits it before it is scaled up.
         usual.min_healthy = 0.5;
     } else if has_fixed_port {
@@ -245,6 +246,8 @@ fn rollout(field: &Field<'_>, task: &Task, count: Count, is_singleton: bool) -> 
         min_uptime: get("min_uptime").duration().unwrap_or(usual.min_uptime),
         handover: get("handover").duration().unwrap_or(usual.handover),
         max_failures: get("max_failures").whole().or(usual.max_failures),
+        early_failures: get("early_failures").whole(),
+        starts_first,
         progress_timeout: get("timeout").duration().or(usual.progress_timeout),
         auto_revert: spares_data || revert.flag().unwrap_or(usual.auto_revert),
         canary: get("canary").whole().unwrap_or(usual.canary),

@@ -146,6 +146,8 @@ fn service(name: &Name, it: &Service, task: &Task) -> Value {
             "min_uptime": time(rollout.min_uptime),
             "handover": time(rollout.handover),
             "max_failures": rollout.max_failures,
+            "early_failures": rollout.early_failures,
+            "start_first": rollout.starts_first.then_some(true),
             "timeout": rollout.progress_timeout.map(time),
             "revert": if rollout.spares_data { json!("unless-written") } else { json!(rollout.auto_revert) },
             "canary": rollout.canary,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use scheduler_core::{DeploymentId, Name};
+use scheduler_core::{DeploymentId, Name, Version};
 use serde::{Deserialize, Serialize};
 
 use super::Edit;
@@ -23,6 +23,9 @@ pub struct Receipt {
     /// The effect on each definition that the request had. The last lines of `changes` word them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub edits: Vec<Edit>,
+    /// The version to which a rollback returns each service or job.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub returns: BTreeMap<Name, Version>,
     /// Whether the scheduler knows the parameter `conceal`, and has left those values out.
     pub conceals: bool,
 }

@@ -78,7 +78,7 @@ impl From<&RunResult> for RunOutcome {
         match result {
             RunResult::Succeeded => Self::Succeeded,
             RunResult::Failed(_) => Self::Failed,
-            RunResult::Killed => Self::Killed,
+            RunResult::Killed | RunResult::Cancelled => Self::Killed,
             RunResult::Skipped => Self::Skipped,
             RunResult::Unknown => Self::Unknown,
         }

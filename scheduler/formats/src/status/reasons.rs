@@ -186,6 +186,7 @@ fn obstacle(workload: &Workload, obstacle: &Obstacle) -> String {
             format!("It is a singleton, so its task on {host} must end before the next one starts.")
         }
         Obstacle::Promotion
+        | Obstacle::EarlierRun(..)
         | Obstacle::Image(_)
         | Obstacle::Unconfirmed
         | Obstacle::AskingAgents

@@ -56,6 +56,7 @@ pub(super) fn result_word(result: &RunResult) -> &'static str {
         RunResult::Succeeded => "succeeded",
         RunResult::Failed(_) => "failed",
         RunResult::Killed => "was killed",
+        RunResult::Cancelled => "was cancelled with its deployment",
         RunResult::Skipped => "was skipped",
         RunResult::Unknown => "has an unknown result",
     }

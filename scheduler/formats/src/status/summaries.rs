@@ -218,6 +218,13 @@ pub(super) fn job_summary(workload: &Workload, job: &Job, now: Timestamp) -> (Su
 pub(super) fn obstacle_summary(obstacle: &Obstacle) -> String {
     match obstacle {
         Obstacle::Dependency(name) => format!("waiting for {name}"),
+        Obstacle::EarlierRun(job, number) => {
+            let run = format!("{job}@{number}");
+            format!(
+                "waiting for {run} of an earlier deployment. If that hangs, `mesos kill {}` ends it",
+                shell_word(&run)
+            )
+        }
         Obstacle::Image(progress) if progress.is_empty() => {
             "waiting for the images of its deployment".to_owned()
         }

@@ -30,6 +30,7 @@ fn stored(definition: &Definition) -> Workload {
     let revision = Revision {
         number: None,
         unresolved: None,
+        undo: None,
         version: Timestamp(1),
         config: Timestamp(1),
         spec: definition.spec.clone(),

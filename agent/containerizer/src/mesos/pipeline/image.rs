@@ -232,6 +232,7 @@ impl Pipeline {
             first_process: None,
             may_be_root: user.relies_on_confinement || self.owner.is_none(),
             kept: self.image_settings.kept.clone(),
+            kept_version: self.config.kept_version.clone(),
         });
         // Without a working directory, Docker starts in the root folder, and Apache Mesos in the sandbox.
         let chosen = self.image_settings.working_dir.as_ref();

@@ -124,6 +124,7 @@ fn config(work: &Path) -> ContainerConfig {
         rules: Default::default(),
         image_user: None,
         image_settings: None,
+        kept_version: Default::default(),
         has_result: false,
         task_data: Vec::new(),
         needs_personal_user: false,

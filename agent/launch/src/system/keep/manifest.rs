@@ -4,11 +4,15 @@
 //! Each of its records ends with a NUL, since a path may have any other byte:
 //!
 //! ```text
-//! mesos-kept 1
+//! mesos-kept 2
 //! upload ID                    only when the update is complete
 //! entry MODE CONTENT PATH
 //! pending 0 CONTENT PATH       only during an update
+//! added VERSION PATH           the version that has brought an entry, if that is known
+//! left PATH                    an entry that only earlier uploads had
 //! ```
+//!
+//! Format 1 lacks the last two kinds. A manifest without them is written in that format.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
@@ -30,7 +34,7 @@ pub(super) const PREFIX: &str = ".mesos-kept";
 
 /// The start of the first record, which ends with the format's version.
 const HEADER: &str = "mesos-kept ";
-const FORMAT: u32 = 1;
+const FORMAT: u32 = 2;
 
 /// Maximum size of a manifest.
 const MAX_BYTES: usize = 32 << 20;
@@ -65,8 +69,12 @@ pub(super) type Versions = BTreeMap<PathBuf, Version>;
 pub(super) struct Manifest {
     /// The ID of the upload, unless an update is under way.
     pub(super) upload: Option<String>,
-    /// The entries of the last upload that was applied to its end.
+    /// The entries of the last upload that was applied to its end, and those that earlier ones have left.
     pub(super) entries: Versions,
+    /// The paths of the latter.
+    pub(super) left: BTreeSet<PathBuf>,
+    /// The number of the version that has brought each entry. Release 1.15 has recorded none.
+    pub(super) added: BTreeMap<PathBuf, u64>,
     /// The paths that may have changed since, each with its intended content.
     pub(super) pending: BTreeMap<PathBuf, Content>,
 }
@@ -158,8 +166,31 @@ impl Manifest {
         Self {
             upload: Some(upload.to_owned()),
             entries,
-            pending: BTreeMap::new(),
+            ..Self::default()
         }
+    }
+
+    /// Returns the manifest after an update. `wanted` has the `new` upload, which `version` brings, and the entries that stay.
+    pub(super) fn after(
+        &self,
+        upload: &str,
+        version: Option<u64>,
+        new: &Versions,
+        wanted: Versions,
+    ) -> Self {
+        let mut next = Self::complete(upload, wanted);
+        for path in next.entries.keys() {
+            let is_left = !new.contains_key(path);
+            let added = if self.entries.contains_key(path) {
+                // No rollback may take an entry of unknown age for an addition, once an upload has lacked it.
+                self.added.get(path).copied().or(is_left.then_some(0))
+            } else {
+                version
+            };
+            next.added.extend(added.map(|added| (path.clone(), added)));
+            next.left.extend(is_left.then(|| path.clone()));
+        }
+        next
     }
 
     /// Records that these paths are about to get the content of a `new` upload.
@@ -181,7 +212,9 @@ impl Manifest {
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {
-        let mut start = format!("{HEADER}{FORMAT}\0");
+        let is_plain = self.added.is_empty() && self.left.is_empty();
+        let format = if is_plain { 1 } else { FORMAT };
+        let mut start = format!("{HEADER}{format}\0");
         if let Some(upload) = &self.upload {
             // Writing to a text can't fail.
             let _ = write!(start, "upload {upload}\0");
@@ -191,8 +224,12 @@ impl Manifest {
         let entries = entries.map(|(path, it)| ("entry", it.mode, it.content, path));
         let pending = self.pending.iter();
         let pending = pending.map(|(path, it)| ("pending", 0, *it, path));
-        for (kind, mode, content, path) in entries.chain(pending) {
-            bytes.extend(format!("{kind} {mode:o} {content} ").bytes());
+        let contents = (entries.chain(pending))
+            .map(|(kind, mode, content, path)| (format!("{kind} {mode:o} {content} "), path));
+        let added = (self.added.iter()).map(|(path, version)| (format!("added {version} "), path));
+        let left = self.left.iter().map(|path| ("left ".to_owned(), path));
+        for (fields, path) in contents.chain(added).chain(left) {
+            bytes.extend(fields.bytes());
             bytes.extend(path.as_os_str().as_bytes());
             bytes.push(0);
         }
@@ -209,7 +246,7 @@ impl Manifest {
             .next()
             .and_then(|record| str::from_utf8(record).ok());
         match header.and_then(|text| text.strip_prefix(HEADER)?.parse::<u32>().ok()) {
-            Some(FORMAT) => Ok(Self::decode(records).map_or(Stored::Damaged, Stored::Valid)),
+            Some(1..=FORMAT) => Ok(Self::decode(records).map_or(Stored::Damaged, Stored::Valid)),
             Some(format) if format > FORMAT => Err(io::Error::other(format!(
                 "has format {format}, and this release reads format {FORMAT}: upgrade this agent"
             ))),
@@ -225,14 +262,24 @@ impl Manifest {
                 manifest.upload = Some(str::from_utf8(id).ok()?.to_owned());
                 continue;
             }
+            if let Some(path) = record.strip_prefix(b"left ") {
+                manifest.left.insert(relative_path(path)?);
+                continue;
+            }
+            if let Some(rest) = record.strip_prefix(b"added ") {
+                let mut fields = rest.splitn(2, |byte| *byte == b' ');
+                let version = str::from_utf8(fields.next()?).ok()?.parse().ok()?;
+                manifest
+                    .added
+                    .insert(relative_path(fields.next()?)?, version);
+                continue;
+            }
             let mut fields = record.splitn(4, |byte| *byte == b' ');
             let mut text = || str::from_utf8(fields.next()?).ok();
             let (kind, mode) = (text()?, u32::from_str_radix(text()?, 8).ok()?);
             let content = Content::parse(text()?)?;
-            let path = PathBuf::from(OsStr::from_bytes(fields.next()?));
-            let is_name = |it| matches!(it, Component::Normal(_));
+            let path = relative_path(fields.next()?)?;
             match kind {
-                _ if !path.components().all(is_name) => return None,
                 "entry" => drop(manifest.entries.insert(path, Version { content, mode })),
                 "pending" => drop(manifest.pending.insert(path, content)),
                 _ => return None,
@@ -240,6 +287,13 @@ impl Manifest {
         }
         Some(manifest)
     }
+}
+
+/// Returns `None` for a path that leaves its folder.
+fn relative_path(bytes: &[u8]) -> Option<PathBuf> {
+    let path = PathBuf::from(OsStr::from_bytes(bytes));
+    let is_inside = (path.components()).all(|part| matches!(part, Component::Normal(_)));
+    is_inside.then_some(path)
 }
 
 // === impl File ===

@@ -2,7 +2,7 @@ use std::collections::BTreeSet;
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 
-use extensions::image_settings::{LeftCause, ListedUpload};
+use extensions::image_settings::{LeftCause, ListedUpload, TriedChange, Undo};
 use tempfile::TempDir;
 
 use super::*;
@@ -12,6 +12,7 @@ struct Fixture {
     folder: TempDir,
     subpath: &'static str,
     replaces: bool,
+    version: KeptVersion,
 }
 
 /// Creates entries: `NAME=TEXT`, `NAME/` or `NAME>TARGET`, separated by spaces.
@@ -52,6 +53,7 @@ impl Fixture {
             folder,
             subpath,
             replaces: true,
+            version: KeptVersion::default(),
         }
     }
 
@@ -75,7 +77,9 @@ impl Fixture {
         };
         let own = sandbox.path().metadata().unwrap();
         let update = Update {
-            files: &files,
+            files: (!id.is_empty()).then_some(&files),
+            version: &self.version,
+            target: &files.target,
             subpath: Path::new(self.subpath),
             writer: Writer {
                 user: Some((own.uid(), own.gid())),
@@ -87,7 +91,8 @@ impl Fixture {
         let notes = keep(&open, &self.place(), Some(&image), &update)?;
         if let Ok(listed) = fs::read_to_string(sandbox.path().join(LEFT_FILES)) {
             let left: LeftFiles = serde_json::from_str(&listed).unwrap();
-            assert_eq!(left.paths.len(), notes.len());
+            let is_noted = |path: &String| notes.iter().any(|note| note.contains(path));
+            assert!(left.paths.iter().all(|(path, _)| is_noted(path)));
             fs::remove_file(sandbox.path().join(LEFT_FILES)).unwrap();
         }
         assert_eq!(sandbox.path().read_dir().unwrap().count(), 0);
@@ -97,6 +102,36 @@ impl Fixture {
     fn start(&self, entries: &str) -> Vec<String> {
         let started = self.start_with(entries, |top| create(top, entries));
         started.unwrap()
+    }
+
+    /// Starts the version with this number, which may be a rollback to an earlier one. Without entries, it has no upload.
+    fn release(&mut self, number: u64, returns_to: Option<u64>, entries: &str) -> Vec<String> {
+        let undo = |after| Undo {
+            after,
+            emptied: Vec::new(),
+        };
+        self.replaces = false;
+        self.version = KeptVersion {
+            number: Some(number),
+            undo: returns_to.map(undo),
+        };
+        self.start(entries)
+    }
+
+    fn compare(&self, change: TriedChange) -> Option<LeftFiles> {
+        let upload = ListedUpload {
+            subpath: PathBuf::new(),
+            target: "/app".into(),
+            change,
+        };
+        compare_upload(&self.path(""), &upload).unwrap()
+    }
+
+    fn try_upload(&self, entries: &str) -> Option<LeftFiles> {
+        let folder = tempfile::tempdir().unwrap();
+        create(folder.path(), entries);
+        let (list, replaces) = (list_upload(folder.path()).unwrap(), self.replaces);
+        self.compare(TriedChange::Upload { list, replaces })
     }
 
     /// Does what a container does.
@@ -155,19 +190,21 @@ fn each_side_keeps_its_changes_and_a_conflict_loses_nothing() {
     let notes = fixture.start("both=2 deleted=1 new/a=2 own=2 theirs=1 link>both");
     assert_eq!(
         fixture.content(),
-        ".both.saved-1~=task both=2 link>both new/ new/a=2 own=2 retained=task theirs=task used/ used/b=task"
+        ".both.saved-1~=task .gone.saved-1~/ .gone.saved-1~/a=1 both=2 link>both new/ new/a=2 own=2 retained=task theirs=task used/ used/.a.saved-1~=1 used/b=task"
     );
-    assert!(notes[0].contains("\"/app/retained\" stays"), "{notes:?}");
-    assert!(notes[1].contains("/app/both") && notes[1].contains(".both.saved-1~"));
+    assert!(notes[0].contains("/app/gone") && notes[0].contains(".gone.saved-1~"));
+    assert!(notes[2].contains("/app/both") && notes[2].contains(".both.saved-1~"));
+    assert!(notes[3].contains("\"/app/retained\" stays"), "{notes:?}");
 
     fixture.write("both=again");
     fixture.start("both=1");
     let content = fixture.content();
-    assert!(content.starts_with(".both.saved-1~=task .both.saved-2~=again both=1 retained"));
+    assert!(content.starts_with(".both.saved-1~=task .both.saved-2~=again "));
+    assert!(content.contains(" both=1 retained"));
 }
 
 #[test]
-fn by_default_an_upload_that_would_take_something_out_changes_nothing() {
+fn by_default_an_upload_that_would_replace_a_containers_file_changes_nothing() {
     let mut fixture = Fixture::new("");
     fixture.replaces = false;
     fixture.start("both=1 folder/a=1 gone/a=1 own=1 to-file/a=1");
@@ -176,14 +213,14 @@ fn by_default_an_upload_that_would_take_something_out_changes_nothing() {
     let before = fixture.content();
     let next = "both=2 folder/a=2 new=2 own=2 to-file=2";
     for _ in 0..2 {
-        assert_eq!(fixture.start(next).len(), 6);
+        assert_eq!(fixture.start(next).len(), 4);
         assert_eq!(fixture.content(), before);
     }
     fixture.replaces = true;
     fixture.start(next);
     assert_eq!(
         fixture.content(),
-        ".both.saved-1~=task .folder.saved-1~>../outside .new.saved-1~=task both=2 folder/ folder/a=2 new=2 own=2 to-file=2"
+        ".both.saved-1~=task .folder.saved-1~>../outside .gone.saved-1~/ .gone.saved-1~/a=1 .new.saved-1~=task .to-file.saved-1~/ .to-file.saved-1~/a=1 both=2 folder/ folder/a=2 new=2 own=2 to-file=2"
     );
 }
 
@@ -193,17 +230,7 @@ fn a_dry_run_names_the_same_files_and_changes_none() {
     fixture.replaces = false;
     fixture.start("base=1 wal=1");
     fixture.write("wal=task");
-    let compare = |entries: &str| {
-        let folder = tempfile::tempdir().unwrap();
-        create(folder.path(), entries);
-        let upload = ListedUpload {
-            list: list_upload(folder.path()).unwrap(),
-            subpath: PathBuf::new(),
-            target: "/app".into(),
-            replaces: false,
-        };
-        compare_upload(&fixture.path(""), &upload).unwrap()
-    };
+    let compare = |entries: &str| fixture.try_upload(entries);
     assert!(compare("base=2 wal=1").is_none());
     let left = compare("base=2 wal=2").unwrap();
     assert_eq!(left.paths, [("/app/wal".to_owned(), LeftCause::Changed)]);
@@ -257,7 +284,7 @@ fn files_and_folders_take_each_others_place() {
     fixture.start("a/x=2 b=2 c=2");
     assert_eq!(
         fixture.content().replace("in/here/", ""),
-        "in/  .c.saved-1~/ .c.saved-1~/y=task a/ a/x=2 b=2 c=2"
+        "in/  .b.saved-1~/ .b.saved-1~/x=1 .c.saved-1~/ .c.saved-1~/.x.saved-1~=1 .c.saved-1~/y=task a/ a/x=2 b=2 c=2"
     );
 }
 
@@ -301,9 +328,12 @@ fn a_single_file_stays_the_same_file_for_its_mounts() {
 fn an_interrupted_update_ends_in_whichever_upload_comes_next() {
     let (old, new) = ("a=1 b=1 c=1 gone=1 own=1", "a=2 b=2 c=2 extra=2 own=1");
     for (next, expected) in [
-        (old, "a=1 b=1 c=1 gone=1 own=task"),
+        (old, ".extra.saved-1~=2 a=1 b=1 c=1 gone=1 own=task"),
         (new, "a=2 b=2 c=2 extra=2 own=task"),
-        ("a=3 own=1", "a=3 own=task"),
+        (
+            "a=3 own=1",
+            ".b.saved-1~= .c.saved-1~=1 .extra.saved-1~=2 a=3 own=task",
+        ),
     ] {
         let fixture = Fixture::new("");
         fixture.start(old);
@@ -311,7 +341,7 @@ fn an_interrupted_update_ends_in_whichever_upload_comes_next() {
         fixture.announce(new);
         fixture.write("a=2 b= extra=2 .mesos-kept.new=half");
         fs::remove_file(fixture.path("gone")).unwrap();
-        assert!(fixture.start(next).is_empty());
+        fixture.start(next);
         assert_eq!(fixture.content(), expected);
     }
 }
@@ -365,24 +395,92 @@ fn a_damaged_manifest_changes_no_file_and_a_later_one_is_refused() {
     }
     let fixture = Fixture::new("");
     fixture.start("a=1");
-    replace_manifest(&fixture, "mesos-kept 2\0");
+    replace_manifest(&fixture, "mesos-kept 3\0");
     let error = fixture
         .start_with("2", |top| create(top, "a=2"))
         .unwrap_err();
     assert!(
         error
             .to_string()
-            .contains("has format 2, and this release reads format 1")
+            .contains("has format 3, and this release reads format 2")
     );
 }
 
 #[test]
 fn a_manifest_of_format_1_stays_readable() {
-    let fixture = Fixture::new("");
+    let mut fixture = Fixture::new("");
     let entry = "entry 644 file:6b86b273ff34fce19d6b804eff5a3f57 a b";
     let text = format!("mesos-kept 1\0upload x\0entry 755 folder \0{entry}\0");
     fs::write(fixture.path(".mesos-kept-e3b0c44298fc1c14"), text).unwrap();
     fs::write(fixture.path("a b"), "1").unwrap();
-    fixture.start("c=1");
-    assert_eq!(fixture.content(), "c=1");
+    fixture.release(2, Some(1), "c=1");
+    assert_eq!(fixture.content(), ".a b.saved-1~=1 c=1");
+}
+
+#[test]
+fn a_file_that_a_deployment_lacks_stays_through_its_rollbacks_and_blocks_nothing() {
+    let mut fixture = Fixture::new("");
+    fixture.release(1, None, "conf=1 media/photo=1");
+    let notes = fixture.release(2, None, "conf=2");
+    assert!(notes[0].contains("\"/app/media/photo\" stays"), "{notes:?}");
+    assert!(fixture.release(3, None, "conf=3").is_empty());
+    fixture.release(4, None, "conf=4 media/photo=4");
+    fixture.release(5, Some(2), "conf=2");
+    assert_eq!(fixture.content(), "conf=2 media/ media/photo=4");
+
+    fixture.version = KeptVersion::default();
+    fixture.replaces = true;
+    assert_eq!(
+        fixture.try_upload("conf=2").unwrap().removed,
+        ["/app/media"]
+    );
+    fixture.start("conf=2");
+    assert_eq!(
+        fixture.content(),
+        ".media.saved-1~/ .media.saved-1~/photo=4 conf=2"
+    );
+}
+
+#[test]
+fn a_rollback_removes_and_saves_the_untouched_files_that_later_versions_have_added() {
+    let mut fixture = Fixture::new("");
+    fixture.release(1, None, "first=1");
+    fixture.release(2, None, "broken=2 first=2 plugin/a=2 written=2");
+    // The user deletes the files, which stay. So the next upload is the one that the volume has already.
+    fixture.release(3, None, "first=1");
+    fixture.write("own=task written=task");
+    let tried = fixture.compare(TriedChange::Undo(1)).unwrap();
+    assert_eq!(tried.removed, ["/app/broken", "/app/plugin"]);
+
+    let notes = fixture.release(4, Some(1), "first=1");
+    assert_eq!(notes.len(), 3, "{notes:?}");
+    let after =
+        ".broken.saved-1~=2 .plugin.saved-1~/ .plugin.saved-1~/a=2 first=1 own=task written=task";
+    assert_eq!(fixture.content(), after);
+
+    // A task of that rollback may still start while a later version is rolled out.
+    fixture.release(5, None, "first=1 later=5");
+    fixture.release(4, Some(1), "first=1");
+    assert!(fixture.path("later").exists());
+}
+
+#[test]
+fn a_rollback_with_a_conflict_removes_nothing() {
+    let mut fixture = Fixture::new("");
+    fixture.release(1, None, "data=1");
+    fixture.release(2, None, "added=2 data=2");
+    fixture.write("data=task");
+    assert!(fixture.release(3, Some(1), "data=1")[0].contains("none of this version's changes"));
+    assert_eq!(fixture.content(), "added=2 data=task");
+}
+
+#[test]
+fn a_rollback_to_a_version_without_an_upload_empties_the_folder() {
+    let mut fixture = Fixture::new("");
+    fixture.write("own=task");
+    fixture.release(2, None, "broken=2");
+    for _ in 0..2 {
+        fixture.release(3, Some(1), "");
+        assert_eq!(fixture.content(), ".broken.saved-1~=2 own=task");
+    }
 }

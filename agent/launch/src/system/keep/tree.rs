@@ -141,8 +141,8 @@ impl<'a> Tree<'a> {
         Ok(self.find(path)?.ok_or(Errno::NOENT)?)
     }
 
-    pub(super) fn exists(&self) -> io::Result<bool> {
-        Ok(self.find(Path::new(""))?.is_some())
+    pub(super) fn has(&self, path: &Path) -> io::Result<bool> {
+        Ok(self.find(path)?.is_some())
     }
 
     pub(super) fn version(&self, path: &Path) -> io::Result<Version> {
@@ -209,10 +209,13 @@ impl<'a> Tree<'a> {
         set_mode(&entry, mode)
     }
 
-    /// Removes a file, a link or an empty folder. A folder with a container's files stays.
-    pub(super) fn remove(&self, path: &Path) -> io::Result<()> {
-        let slot = self.slot(path)?;
-        slot.map_or(Ok(()), |it| remove(&it.folder, &it.name).map(drop))
+    /// Takes a file, a link or a whole folder out, and saves it. Returns its new name, unless it was an empty folder.
+    pub(super) fn set_aside(&self, path: &Path) -> io::Result<Option<OsString>> {
+        let slot = self.slot(path)?.ok_or(Errno::NOENT)?;
+        if unlinkat(&slot.folder, &slot.name, AtFlags::REMOVEDIR).is_ok() {
+            return Ok(None);
+        }
+        slot.save(&slot.name).map(Some)
     }
 
     /// Removes the whole tree.

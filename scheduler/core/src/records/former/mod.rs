@@ -8,8 +8,8 @@ use extensions::ends::Details;
 use model::TaskId;
 use serde::Deserialize;
 
-use super::{HEADER_KEY, Migration, RESTORED_KEY, RecordError, Records, changes, parse};
-use crate::state::{Deployment, Failure, Outcome, Stage, State, Workload};
+use super::{HEADER_KEY, Migration, RESTORED_KEY, RecordError, Records, Write, changes, parse};
+use crate::state::{Deployment, Failure, Outcome, Shutdown, Stage, State, Workload};
 
 /// Earlier formats stored the outcomes of versions only with their deployments.
 const FIRST_FORMAT_WITH_OUTCOMES: u32 = 5;
@@ -36,6 +36,7 @@ pub(super) fn convert(
     }
     if format < FIRST_FORMAT_WITH_LINEAGE {
         add_lineage(state, records)?;
+        add_shutdowns(state, records)?;
     }
     if format < FIRST_FORMAT_WITH_VOLUMES {
         let former = state.clone();
@@ -61,6 +62,37 @@ fn add_lineage(state: &mut State, records: &Records) -> Result<(), RecordError> 
         let revision = parse::<FormerHeader>(HEADER_KEY, value)?.revision;
         state.lineage.root = state.doubt().map_or(revision, |doubt| doubt.launched.0);
     }
+    Ok(())
+}
+
+/// Gives the files that a shutdown has left the time of their task's end, which only the last failure had.
+fn add_shutdowns(state: &mut State, records: &Records) -> Result<(), RecordError> {
+    #[derive(Deserialize)]
+    struct FormerFiles {
+        #[serde(default)]
+        was_interrupted: bool,
+    }
+    let mut writes = Vec::new();
+    for (name, workload) in &state.workloads.clone() {
+        let Some(end) = &workload.last_failure else {
+            continue;
+        };
+        for (id, files) in &workload.container_files {
+            let key = format!("workload/{name}@files/{}", id.as_str());
+            if let Some(value) = records.get(&key).filter(|_| files.task_id == end.task_id)
+                && parse::<FormerFiles>(&key, value)?.was_interrupted
+                && let Some(workload) = state.workloads.get_mut(name)
+                && let Some(files) = Arc::make_mut(workload).container_files.get_mut(id)
+            {
+                files.shutdown = Some(Shutdown {
+                    time: end.time,
+                    host: end.host.clone(),
+                });
+                writes.push(Write::json(key, Some(&*files)));
+            }
+        }
+    }
+    state.migration = Migration(writes.into());
     Ok(())
 }
 

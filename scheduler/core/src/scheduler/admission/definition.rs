@@ -161,16 +161,18 @@ impl Admission<'_> {
         edits.rolled_back.insert(name.clone());
         // After a restart, two configurations have the same definition, and `next_version` may have chosen the other.
         let has_finished = workload.finished_with(revision.config).next().is_some();
-        if has_finished || workload.tasks().any(|it| it.config == revision.config) {
-            next.config = revision.config;
+        if self.store.has_uploads_after(workload, revision) {
+            // Only a launch brings the files back.
+            next.config = next.version;
+        } else if has_finished || workload.tasks().any(|task| task.config == revision.config) {
+            (next.config, next.undo) = (revision.config, revision.undo.clone());
         }
-        // Nobody has asked to remove the files that later versions have brought.
         if next.config == next.version {
-            next.spec
-                .task
-                .files
-                .iter_mut()
-                .for_each(|it| it.replaces = false);
+            next.undo = workload.undo_after(revision);
+            // Nobody has asked to replace what a program has changed since.
+            for file in &mut next.spec.task.files {
+                file.replaces = false;
+            }
         }
         Ok(next)
     }
@@ -193,6 +195,7 @@ impl Admission<'_> {
         let config = same.map_or(edits.version, |it| it.config);
         Ok(Revision {
             unresolved: same.and_then(|it| it.unresolved.clone()),
+            undo: same.and_then(|same| same.undo.clone()),
             ..Revision::new(edits.version, config, spec)
         })
     }
@@ -307,7 +310,10 @@ pub(crate) fn version_with_same_instances<'a>(
         .chain([workload.current.version, workload.serving().version])
         .collect();
     let mut revisions = versions.iter().filter_map(|it| workload.revisions.get(it));
-    Some(revisions.rfind(|it| spec.has_same_instances(&it.spec))?)
+    let suits = |revision: &&Arc<Revision>| {
+        spec.has_same_instances(&revision.spec) && !workload.has_replaced_files_of(revision)
+    };
+    Some(revisions.rfind(suits)?)
 }
 
 /// Returns the gates of a workload's next definition. A service gets canaries only if it has served before.

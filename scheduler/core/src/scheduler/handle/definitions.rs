@@ -40,10 +40,6 @@ pub(crate) fn apply(store: &mut Store, mut edits: Edits, turn: &mut Turn<'_, '_>
         complete(&mut revision, store, &name, turn);
         let (revision, gates) = (Arc::new(revision), edits.gates.remove(&name));
         let runs = revision.spec.runs_on_deploy() && !edits.rolled_back.contains(&name);
-        if (store.workload(&name)).is_some_and(|old| ends_runs(old, &revision, runs)) {
-            // This can't fail, since the workload is a job.
-            let _ = runs::kill_all(store, &name, &StopReason::Outdated, turn);
-        }
         store.define(redefined(store, &name, &revision, gates, runs, turn.now));
         turn.publish(Event::Defined(name, revision));
     }
@@ -61,15 +57,6 @@ fn complete(revision: &mut Revision, state: &State, name: &Name, turn: &Turn<'_,
     revision.number = Some(latest.map_or(1, |(number, _)| number.saturating_add(1)));
     revision.has_bounded_limits &=
         !old.is_some_and(|it| it.has_unbounded_limits(&revision.spec.task));
-}
-
-/// Returns whether to kill a job's active runs: its definition has changed, or its deployment is rolled back.
-fn ends_runs(old: &Workload, next: &Revision, next_runs: bool) -> bool {
-    if next_runs {
-        *old.spec() != next.spec
-    } else {
-        old.gates.run.is_some()
-    }
 }
 
 /// Returns a workload with `next` as its current version. A service's version begins by waiting, with new `gates` if

@@ -1,5 +1,6 @@
 //! The life of a deployment: its start, its steps, its end and its cancellation. `reverts.rs` has its failure.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{definitions, reverts, rollouts};
@@ -174,14 +175,20 @@ pub(super) fn end(
     turn: &mut Turn<'_, '_>,
 ) -> Option<Arc<Deployment>> {
     let ended = store.end_deployment(id, (turn.now, outcome))?;
+    let mut jobs = BTreeSet::new();
     for action in ended.actions() {
         if let Some(workload) = store.edit(&action.name) {
             workload.deployment = None;
+            jobs.extend(workload.gates.jobs.keys().cloned());
             // A workload without volumes gets this event when it is dropped.
             if workload.is_removed && store.has_own_volumes(&action.name) {
                 turn.publish(Event::Terminated(action.name.clone()));
             }
         }
+    }
+    for job in &jobs {
+        // Its next plan cancels the runs that nothing waits for any more.
+        store.edit(job);
     }
     turn.publish(Event::DeploymentEnded(Arc::clone(&ended)));
     Some(ended)

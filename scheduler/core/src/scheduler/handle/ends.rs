@@ -14,7 +14,8 @@ use crate::scheduler::parts::{Failures, Store};
 use crate::scheduler::update::TerminalUpdate;
 use crate::spec::{Job, Restart};
 use crate::state::{
-    Failure, FinishedInstance, FinishedRun, Goal, Instance, Owner, Phase, RunResult, Runs, Workload,
+    Failure, FinishedInstance, FinishedRun, Goal, Instance, Owner, Phase, RunResult, Runs,
+    Shutdown, Workload,
 };
 
 /// Time after which a run is launched again that has met a full disk.
@@ -157,7 +158,11 @@ impl<'a> TaskEnd<'a> {
         }
         let is_by_cluster = matches!(self.cause, EndCause::Lost | EndCause::NotLaunched);
         if is_by_cluster && self.update.is_interruption && self.update.is_from_agent {
-            workload.interrupt_files(&instance.task_id);
+            let shutdown = Shutdown {
+                time: turn.now,
+                host: instance.agent.host.clone(),
+            };
+            workload.interrupt_files(&instance.task_id, shutdown);
         }
         let Some(job) = self.workload.spec().job() else {
             return self.count_for_service(workload, turn.now);

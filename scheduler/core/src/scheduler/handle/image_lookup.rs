@@ -11,9 +11,10 @@ use crate::Timestamp;
 use crate::access::Identity;
 use crate::placement::Constraints;
 use crate::scheduler::Turn;
+use crate::scheduler::admission::with_image;
 use crate::scheduler::parts::{Agents, ImageRequests, ListState, Question, Reply, Settings, Store};
 use crate::spec::{Engine, ResolvedImage};
-use crate::state::{Agent, ImageGate, Workload};
+use crate::state::{Agent, ImageGate, Workload, registry_login};
 
 /// Maximum number of agents that are asked for one image, and of those whose answer is no image.
 const MAX_ASKED: usize = 8;
@@ -60,13 +61,26 @@ impl<'a> Lookup<'a> {
             None => self.find(gate, turn),
         };
         match finding {
-            Finding::Found(image) => self.pull(image, turn),
+            Finding::Found(image) => match self.against_order(&image) {
+                Some(reason) => Finding::Failed(reason),
+                None => self.pull(image, turn),
+            },
             // The new version would lose the volumes that the image has given the old one.
             Finding::Unresolved(Some(reason)) if self.serves_resolved_image() => {
                 Finding::Failed(format!("its image can't be looked up: {reason}"))
             }
             other => other,
         }
+    }
+
+    /// Returns why a service can't start first with this image.
+    fn against_order(&self, image: &ResolvedImage) -> Option<String> {
+        let spec = Some(self.workload.spec()).filter(|spec| spec.starts_first())?;
+        let spec = with_image(self.store, self.settings, &self.workload.name, spec, image);
+        let path = spec.task.resolved_image()?.added_volumes.first()?;
+        Some(format!(
+            "it can't start first, because its image's VOLUME {path} belongs to one instance: mount a volume with a name there"
+        ))
     }
 
     fn serves_resolved_image(&self) -> bool {
@@ -233,10 +247,7 @@ impl<'a> Lookup<'a> {
             version: self.workload.current.version,
             image: image.to_owned(),
             mode,
-            login: task
-                .container
-                .as_ref()
-                .and_then(|it| it.pull_config.clone()),
+            login: registry_login(&self.store.secrets, name, task).cloned(),
             may_use_docker: Identity::of(task, self.settings.group_user(name))
                 .image_user
                 .is_none()

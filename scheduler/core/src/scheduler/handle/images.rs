@@ -11,7 +11,7 @@ use super::image_lookup::{Finding, Lookup};
 use crate::scheduler::Turn;
 use crate::scheduler::admission::{version_with_same_instances, with_image};
 use crate::scheduler::parts::{Agents, ImageRequests, Settings, Store};
-use crate::state::{Gates, ImageGate, Revision, Stage, Workload};
+use crate::state::{ContainerFiles, Gates, ImageGate, Revision, Stage, Workload};
 use crate::{DeploymentId, Name};
 
 impl Deployer<'_> {
@@ -155,11 +155,13 @@ fn pass(store: &mut Store, settings: &Settings, old: &Workload, finding: Option<
 /// Records that a task may have written to its container's files.
 pub(crate) fn task_started(store: &mut Store, workload: &Workload, task: &TaskId) {
     let mut all = workload.container_files.iter();
-    if let Some((id, _)) = all.find(|(_, it)| it.is_blank && it.task_id == *task)
+    let is_news = |files: &ContainerFiles| files.is_blank || files.shutdown.is_some();
+    if let Some((id, _)) = all.find(|(_, files)| files.task_id == *task && is_news(files))
         && let Some(workload) = store.edit(&workload.name)
         && let Some(files) = workload.container_files.get_mut(id)
     {
         files.is_blank = false;
+        files.shutdown = None;
     }
 }
 

@@ -196,6 +196,11 @@ impl<'a> Launcher<'a> {
             ..Instance::default()
         };
         volume_mounts::task_launched(self.store, name, &instance, &allotment.disks, turn.now);
+        if task.kept_files().next().is_some()
+            && let Some(workload) = self.store.edit(name)
+        {
+            workload.uploaded = workload.uploaded.max(Some(revision.version));
+        }
         let files = (revision.spec.task.keeps_files())
             .then(|| self.give_files(name, revision, &instance, turn));
         let parts = TaskParts {
@@ -332,6 +337,8 @@ impl<'a> Launcher<'a> {
             .filter(|(_, it)| it.agent == instance.agent.id && is_own(it))
             .max_by_key(|(_, it)| (!it.is_blank, it.instance == instance.id));
         let is_blank = left.is_none_or(|(_, it)| it.is_blank);
+        // The launch may not arrive before the machine is off.
+        let shutdown = left.and_then(|(_, files)| files.shutdown.clone());
         let id = left.map_or_else(
             || FilesId::new(turn.env.uuid().as_u128()),
             |it| it.0.clone(),
@@ -343,7 +350,7 @@ impl<'a> Launcher<'a> {
             task_id: instance.task_id.clone(),
             version: revision.version,
             is_blank,
-            was_interrupted: false,
+            shutdown,
         };
         workload.container_files.insert(id.clone(), files);
         Some(id)

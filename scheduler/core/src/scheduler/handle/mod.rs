@@ -4,6 +4,7 @@
 pub(super) mod adoption;
 pub(super) mod claims;
 pub(super) mod definitions;
+pub(super) mod deployment_runs;
 pub(super) mod deployments;
 mod descriptions;
 mod destinations;

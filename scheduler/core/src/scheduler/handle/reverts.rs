@@ -213,7 +213,8 @@ fn revert_change(store: &Store, deployment: &Deployment, action: &Action) -> Opt
     }
 }
 
-/// Returns whether a failed version stays only because the stable one might not understand its data.
+/// Returns whether a failed version stays only because the stable one might not understand its data. Versions that
+/// start first share their data anyway.
 fn spares_data(workload: &Workload) -> bool {
     let (spec, config) = (workload.spec(), workload.current.config);
     // An image's own check is no reason to kill a migration.
@@ -226,6 +227,7 @@ fn spares_data(workload: &Workload) -> bool {
             .any(|it| it.config == config && it.phase == Phase::Running);
     spec.service()
         .is_some_and(|it| it.rollout.auto_revert && (it.rollout.spares_data || is_only_slow))
+        && !spec.starts_first()
         && workload.stable.is_some()
         && !matches!(workload.stage, Stage::Waiting { .. })
         && workload.has_unproven_data()

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::runs;
+use super::{deployment_runs, runs};
 use crate::plan::runs::progress_of_run;
 use crate::plan::{Progress, Wait};
 use crate::request::{Accepted, Answer, Refusal};
@@ -46,6 +46,9 @@ pub(crate) fn start_unless_waiting(
         }
     }
     let workload = store.workloads.get(name).cloned()?;
+    if let Some(wait) = deployment_runs::in_the_way_of(store, &workload, since) {
+        return Some(wait);
+    }
     let needs_run =
         current.spec.runs_on_deploy() || workload.gates.jobs.values().any(Option::is_none);
     if needs_run && !may_add_runs {
@@ -219,7 +222,7 @@ pub(crate) fn complete_stage(workload: &mut Workload) {
         return;
     }
     let version = workload.current.version;
-    if !workload.only_stops_a_failure(&workload.current) {
+    if !workload.is_untried(&workload.current) {
         workload.stable = Some(version);
     }
     // This may replace a failure: a version that has missed its deadline, and was not reverted, can still arrive.

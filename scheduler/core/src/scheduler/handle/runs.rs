@@ -232,7 +232,7 @@ pub(crate) fn announce_end(
     let starts_children = match run.result {
         RunResult::Succeeded => true,
         RunResult::Failed(_) => job.is_some_and(|job| job.soft_error),
-        RunResult::Killed | RunResult::Skipped | RunResult::Unknown => false,
+        RunResult::Killed | RunResult::Cancelled | RunResult::Skipped | RunResult::Unknown => false,
     };
     let number = run.number;
     let is_restored = store.doubt().is_some();
@@ -263,7 +263,13 @@ fn with_room<'a>(store: &'a mut Store, name: &Name) -> Result<&'a mut Runs, Refu
 }
 
 /// Ends a run that has no attempt in progress.
-fn finish(store: &mut Store, name: &Name, number: u64, result: RunResult, turn: &mut Turn<'_, '_>) {
+pub(super) fn finish(
+    store: &mut Store,
+    name: &Name,
+    number: u64,
+    result: RunResult,
+    turn: &mut Turn<'_, '_>,
+) {
     let job = store.edit(name);
     if let Some(run) = job.and_then(|it| it.runs.finish(number, None, result, turn.now)) {
         announce_end(store, name, run, false, turn);

@@ -23,7 +23,7 @@ impl PlanQueue {
         let name = &workload.name;
         set_member(&mut self.cluster_watchers, name, plan.watches_cluster);
         let first = match wait {
-            Some(Wait::For(first)) => first,
+            Some(Wait::For(first) | Wait::EarlierRun(first, _)) => first,
             // Any entry has it planned again after a new definition, which may give it a dependency to wait for.
             Some(Wait::Agents) => name,
             _ => return,

@@ -55,6 +55,8 @@ impl<'a> Fit<'a> {
         // These visit all agents, and are the same for all instances without volumes.
         let fits_nowhere = LazyCell::new(|| self.why_never_fits(task, 1));
         let fits_somewhere = LazyCell::new(|| self.is_known_to_fit(task));
+        let needs_other_room =
+            !task.has_persistent_volumes() || workload.overlaps_on_volumes(target);
         let successor = |old: &Instance| {
             if self.has_nowhere_to_go(old, task) {
                 let reason = format!("no other agent than {} has room", old.agent.host);
@@ -63,7 +65,7 @@ impl<'a> Fit<'a> {
             if old.config == target.config {
                 return Successor::Fits;
             }
-            let (misfit, is_known) = if old.volumes.is_empty() || !task.has_persistent_volumes() {
+            let (misfit, is_known) = if old.volumes.is_empty() || needs_other_room {
                 (
                     fits_nowhere.clone(),
                     fits_nowhere.is_none() && *fits_somewhere,
@@ -263,8 +265,9 @@ impl<'a> Fit<'a> {
         next: &Revision,
     ) -> impl Iterator<Item = &'a Instance> {
         let (task, all) = (&next.spec.task, self.workload.tasks());
+        let is_in_place = task.has_persistent_volumes() && !self.workload.overlaps_on_volumes(next);
         all.filter(|it| it.run.is_none() && it.keeps_volumes() && it.config != next.config)
-            .filter(|_| task.has_persistent_volumes())
+            .filter(move |_| is_in_place)
             .filter(|it| self.why_not_at_volumes(it, task).is_none())
             .filter(|it| self.why_outgrows_quota(it, task).is_none())
     }

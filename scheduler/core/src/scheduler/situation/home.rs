@@ -12,7 +12,7 @@ use crate::placement::Placing;
 use crate::plan::REBOOT_TIMEOUT;
 use crate::scheduler::parts::{Agents, KnownAgent, Presence};
 use crate::spec::{Count, Task};
-use crate::state::{Failure, Goal, Owner, Phase, Revision, State, Volume, Workload};
+use crate::state::{Goal, Owner, Phase, Revision, Shutdown, State, Volume, Workload};
 
 /// Tells `placing` where new instances must start, and where they should. Returns the time at which that changes by itself.
 pub(crate) fn direct(
@@ -22,12 +22,10 @@ pub(crate) fn direct(
     now: Timestamp,
 ) -> Option<Timestamp> {
     let task = &revision.spec.task;
-    if let Some(shutdown) = awaited_shutdown(agents, workload, revision)
+    if let Some((agent, shutdown)) = awaited_shutdown(agents, workload, revision)
         && now < shutdown.time + REBOOT_TIMEOUT
     {
-        placing
-            .constraints
-            .confine(Some([shutdown.agent_id.clone()].into()));
+        placing.constraints.confine(Some([agent.clone()].into()));
         return Some(shutdown.time + REBOOT_TIMEOUT);
     }
     let is_able = |known: &KnownAgent| placing.is_sound(&known.agent.id) && known.has_room(task);
@@ -39,22 +37,21 @@ pub(crate) fn direct(
     None
 }
 
-/// Returns the end of a single instance whose machine has shut down with its files, unless that machine is known to stay away.
+/// Returns the agent that has shut down with the files of a single instance, unless that machine is known to stay away.
 pub(super) fn awaited_shutdown<'a>(
     agents: &Agents,
     workload: &'a Workload,
     revision: &Revision,
-) -> Option<&'a Failure> {
-    let end = workload.last_failure.as_ref()?;
-    let mut vacant = workload.vacant_files(revision).map(|(_, files)| files);
-    let has_files = vacant.any(|files| files.was_interrupted && files.task_id == end.task_id);
-    let id = &end.agent_id;
+) -> Option<(&'a AgentId, &'a Shutdown)> {
+    let vacant = workload.vacant_files(revision);
+    let left = vacant.filter_map(|(_, files)| Some((&files.agent, files.shutdown.as_ref()?)));
+    let (id, shutdown) = left.max_by_key(|(_, shutdown)| shutdown.time)?;
     let is_left = agents.is_draining(id)
         || agents.has_successor(id)
         || (agents.get(id)).is_some_and(|known| known.presence == Presence::Deactivated);
     // Its volumes bind an instance anyway, and it follows them when they move.
     let is_free = !revision.spec.task.has_persistent_volumes();
-    (has_files && is_single(revision) && is_free && !is_left).then_some(end)
+    (is_single(revision) && is_free && !is_left).then_some((id, shutdown))
 }
 
 fn is_single(revision: &Revision) -> bool {
@@ -74,6 +71,13 @@ fn of_group(
     };
     let agent_of = |volume: &Arc<Volume>| Some(state.pinning(volume)?.agent.id.clone());
     let shared = state.owned_by(Owner::Group(group.clone()));
+    // Backups are in a volume that only jobs have, on another machine on purpose.
+    let services = state
+        .workloads_in(Some(group.clone()))
+        .filter(|member| member.spec().job().is_none());
+    let mut names = workload.volume_names();
+    names.extend(services.flat_map(|service| service.volume_names()));
+    let shared = shared.filter(|volume| names.contains(volume.name.name.as_str()));
     let mut home: BTreeSet<_> = shared.filter_map(agent_of).collect();
     if !home.is_empty() || task.private_network.is_none() {
         return home;

@@ -66,7 +66,9 @@ pub(super) fn gather<'a>(
     }
     let shutdown = home::awaited_shutdown(agents, workload, workload.serving());
     Situation {
-        shutdown: shutdown.filter(|end| agents.active(&end.agent_id).is_none()),
+        shutdown: shutdown
+            .and_then(|(id, shutdown)| agents.active(id).is_none().then_some(shutdown)),
+        has_started_early: has_started_early(store, workload),
         wait: wait.or_else(|| new_used_service(store, workload).map(Wait::For)),
         agents: count_agents(agents, workload),
         draining: select(&|it| agents.is_draining(&it.agent.id)),
@@ -103,6 +105,39 @@ fn new_used_service(store: &Store, job: &Workload) -> Option<Name> {
     let is_deployed = |it: &Workload| it.deployment.is_some() && it.stage != Stage::Done;
     let service = used.find(|it| it.stable.is_none() && is_deployed(it))?;
     job.spec().job().map(|_| service.name.clone())
+}
+
+/// Returns whether new instances of a service have failed while a service that it waits for is starting too.
+///
+/// Without any in `after`, it may wait for each service of its group. One with the same image is no database of it.
+fn has_started_early(store: &Store, workload: &Workload) -> bool {
+    let (spec, since) = (workload.spec(), workload.current.config);
+    let allows_more = spec
+        .service()
+        .is_some_and(|service| service.rollout.early_failures.is_some());
+    if !allows_more || workload.rollout_failures == 0 {
+        return false;
+    }
+    let is_starting = |other: &Workload| {
+        let is_unproven = |task: &Instance| {
+            task.phase != Phase::Running
+                || task.health.iter().any(|health| health.alive != Some(true))
+        };
+        other.spec().service().is_some()
+            && (other.stage != Stage::Done && other.tasks().next().is_none()
+                || other
+                    .tasks()
+                    .any(|task| task.staged >= since || is_unproven(task)))
+    };
+    if !spec.dependencies().is_empty() {
+        let mut awaited = spec
+            .dependencies()
+            .iter()
+            .filter_map(|name| store.workload(name));
+        return awaited.any(is_starting);
+    }
+    let mut members = store.workloads_in(workload.name.group());
+    members.any(|other| other.spec().task.image() != spec.task.image() && is_starting(other))
 }
 
 /// Returns the number of agents that should have an instance of a per-agent service. An agent

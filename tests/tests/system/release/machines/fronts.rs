@@ -46,9 +46,13 @@ pub(super) fn as_member(command: &str) -> String {
     format!("export XDG_CONFIG_HOME=/root/ann; {command}")
 }
 
-/// Returns the blocks of the manual's page in a language.
 fn blocks(language: &str) -> Vec<String> {
-    let page = fs::read_to_string(repository().join("docs/run/https.md")).unwrap();
+    blocks_of("docs/run/https.md", language)
+}
+
+/// Returns the blocks of a page of the manual in a language.
+pub(super) fn blocks_of(page: &str, language: &str) -> Vec<String> {
+    let page = fs::read_to_string(repository().join(page)).unwrap();
     let start = format!("{language}\n");
     let blocks = page.split("```").skip(1).step_by(2);
     blocks

@@ -17,6 +17,7 @@ mod older_upgrade;
 mod one_machine;
 mod one_server;
 mod outages;
+mod pipeline;
 mod ports_and_limits;
 mod private_networks;
 mod restores;

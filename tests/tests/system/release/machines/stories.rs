@@ -38,6 +38,8 @@ const WITH_DOCKER: &str = r#"
 deploy() { docker-compose up --detach ${1:+--pull=always}; }
 inside() { docker-compose exec -T "$@"; }
 back_up() { project stop; project start; }
+built() { docker-compose pull; }
+output() { docker-compose logs "$1"; }
 project() { docker-compose "${@/remove/down}" ${REMOVE:+--volumes}; }
 down() { project remove; }
 rename() { docker-compose rm --stop --force "$1"; edit "s/ $1:/ $2:/"; }
@@ -47,6 +49,8 @@ import() { project stop; docker-compose run --rm -T -v "$PWD/$1:/new" app sh -c 
 const WITH_MESOS: &str = r#"
 deploy() { mesos deploy . ${1:+--pull}; }
 inside() { mesos exec "$NAME/$1" -- "${@:2}"; }
+built() { :; }
+output() { mesos logs "$NAME/$1"; }
 back_up() { mesos volumes export "$NAME" "../$NAME.backup"; }
 project() { mesos "$1" "$NAME" ${REMOVE:+--destroy-volumes}; }
 down() { mesos remove "$NAME" --keep-volumes; }
@@ -139,6 +143,49 @@ const STORIES: &[Story] = &[
         ..USUAL
     },
     Story {
+        name: "a new build",
+        keys: "    build: .",
+        steps: &[Run("built; begin"), Push, Run("built; up")],
+        end: "ok: second one, start 1, data kept",
+        ..USUAL
+    },
+    Story {
+        name: "a new version with `start-first` fails on a volume",
+        keys: "    command: [sh, /program]
+    deploy: {update_config: {order: start-first}}
+    volumes: ['data:/data']
+volumes: {data: }",
+        steps: &[Run("begin; edit s/program/missing/; up")],
+        end: "ok: down",
+        own_end: Some("failed: first one, start 1, data kept"),
+    },
+    Story {
+        name: "an added file breaks a service",
+        keys: "    command: [sh, -c, '[ ! -e /data/bad ] && exec sh /program']\n    volumes: ['./data:/data']",
+        steps: &[Run(
+            "mkdir data; echo a > data/a; up; echo bad > data/bad; edit s/one/two/; up",
+        )],
+        end: "ok: down",
+        own_end: Some("failed: first one, start 2, data a"),
+    },
+    Story {
+        name: "the next deployment comes during a migration",
+        keys: "    depends_on: {migrate: {condition: service_completed_successfully}}
+    volumes: ['data:/data']
+  migrate:
+    image: ${REGISTRY}checked:1
+    init: true
+    volumes: ['data:/data']
+    command: [sh, -c, 'echo begun | tee -a /data/log; sleep 20; echo ended >> /data/log']
+volumes: {data: }",
+        steps: &[Run(
+            "deploy > /dev/null 2>&1 & until output migrate 2>&1 | grep begun; do sleep 0.2; done
+            edit 's/sleep 20/sleep 0/'; up; wait",
+        )],
+        end: "ok: first one, start 1, data begun begun ended",
+        own_end: Some("ok: first one, start 1, data begun ended begun ended"),
+    },
+    Story {
         name: "a wrong tag",
         steps: &[Run("begin; edit s/:1/:wrong/; up")],
         end: "failed: first one, start 1, data kept",
@@ -194,10 +241,10 @@ volumes: {shared: }",
         name: "you delete a file in a mounted folder",
         keys: "    volumes: ['./data:/data']",
         steps: &[Run(
-            "mkdir data; echo a > data/a; echo b > data/b; up; rm data/a; edit s/one/two/; up",
+            "mkdir data; echo a > data/a; echo b > data/b; up; rm data/a; echo b2 > data/b; edit s/one/two/; up",
         )],
-        end: "ok: first two, start 1, data b",
-        own_end: Some("ok: first two, start 1, data a b"),
+        end: "ok: first two, start 1, data b2",
+        own_end: Some("ok: first two, start 1, data a b2"),
     },
     Story {
         name: "a changed setting fails on a volume",

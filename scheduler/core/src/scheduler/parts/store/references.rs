@@ -27,6 +27,8 @@ pub(super) struct References {
     /// The services with one instance on each agent.
     per_agent: BTreeSet<Name>,
     awaiting_images: BTreeSet<Name>,
+    /// The jobs with an unfinished run that a deployment has made due.
+    with_deployment_runs: BTreeSet<Name>,
     /// The latest result of [`Store::unfinished_within`] for each question, where the next search begins.
     /// Many services may wait for the same large group.
     searches: BTreeMap<(Name, Version, bool), Option<Name>>,
@@ -129,6 +131,12 @@ impl Store {
         names.filter_map(|it| self.workloads.get(it))
     }
 
+    /// Iterates over the jobs with an unfinished run that a deployment has made due.
+    pub(crate) fn with_deployment_runs(&self) -> impl Iterator<Item = &Workload> {
+        let names = self.references.with_deployment_runs.iter();
+        names.filter_map(|name| self.workload(name))
+    }
+
     pub(super) fn index_definition(&mut self, workload: &Workload) {
         let (name, spec, index) = (&workload.name, workload.spec(), &mut self.references);
         if spec.service().is_some() {
@@ -160,6 +168,9 @@ impl Store {
             it.gates.image.is_some() && (it.deployment.is_some() || !it.spec().is_deployed())
         });
         set_member(&mut index.awaiting_images, name, awaits_image);
+        let mut runs = workload.iter().flat_map(|job| &job.runs.active);
+        let has_run = runs.any(|run| run.cause.deployment().is_some());
+        set_member(&mut index.with_deployment_runs, name, has_run);
         let used = workload.map(|it| used_services(it)).unwrap_or_default();
         let changed = set_references(&mut index.used, &mut index.users, name, used);
         (self.changes).extend(changed.into_iter().map(Changed::Workload));

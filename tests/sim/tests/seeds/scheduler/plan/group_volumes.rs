@@ -97,6 +97,11 @@ impl Plan {
         self.has_group_volumes && workload <= BACKUP
     }
 
+    /// Returns whether a consumer's new instances start beside the old ones.
+    pub const fn starts_first(&self, workload: usize) -> bool {
+        self.has_group_volumes && workload == WEB && self.cluster.seed % 3 == 1
+    }
+
     /// Returns a workload's group. The consumers are all in that of the first.
     pub fn group(&self, workload: usize) -> String {
         workloads::group(if self.is_consumer(workload) {
@@ -132,6 +137,9 @@ impl Plan {
         definition[kind] = json!(self.name(program.workload));
         if let Some(after) = definition.get_mut("after") {
             *after = json!(self.name(DATABASE));
+        }
+        if self.starts_first(program.workload) {
+            definition["rollout"]["start_first"] = json!(true);
         }
         definition["volumes"] = names.iter().map(volume).collect();
         definition

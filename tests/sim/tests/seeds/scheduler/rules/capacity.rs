@@ -49,6 +49,7 @@ fn check_stop(
             let agents = others.iter().chain([&victim]).map(|it| it.launch.agent);
             share(BTreeSet::from_iter(agents.filter(|it| !truth.is_draining(*it))).len())
         }
+        Layout::Volumes if truth.plan.starts_first(workload) => share(count),
         // These stop before their replacement starts.
         Layout::Volumes => share(count).min(count.saturating_sub(1)),
         Layout::Singleton | Layout::Filler => 0,

@@ -26,6 +26,10 @@ impl Rule for Written {
         let launch = &truth.tasks.get(task)?.launch;
         let (program, wishes) = (launch.program, &truth.wishes[launch.program.workload]);
         launch.image.as_ref().and(launch.volumes().next())?;
+        // Such versions share their data anyway.
+        if truth.plan.starts_first(program.workload) {
+            return None;
+        }
         let writer = self.writers.insert(program.workload, program)?;
         let mut since = wishes.iter().skip_while(|it| it.program() != Some(writer));
         let is_asked_for =
