@@ -232,7 +232,7 @@ fn roll_back(pipeline: &Pipeline<'_>) {
 
 fn back_up_and_restore(pipeline: &Pipeline<'_>) {
     let jobs = file_of_page(1, pipeline.registry).replace("10.0.0.2", "10.0.0.1");
-    write(pipeline.machine, "shop/backup.yaml", &jobs);
+    write(pipeline.machine, "shop/jobs/backup.yaml", &jobs);
     let steps = pipeline.steps();
     let commands = &blocks_of(PAGE, "text")[3];
     let (backup, restore) = commands.trim().rsplit_once('\n').unwrap();
@@ -246,7 +246,7 @@ fn back_up_and_restore(pipeline: &Pipeline<'_>) {
             .contains(".dump")
     );
 
-    let printed = pipeline.run("mesos stop shop/backup; mesos deploy backup.yaml 2>&1");
+    let printed = pipeline.run("mesos stop shop/backup; mesos deploy jobs 2>&1");
     assert!(printed.contains("is stopped, and stays so"), "{printed}");
     pipeline.run("mesos status shop/backup | grep -i stopped; mesos start shop/backup");
     assert!(
