@@ -102,7 +102,15 @@ pub fn stored_registries(config: &Value) -> impl Iterator<Item = &str> {
         .as_object()
         .into_iter()
         .flatten();
-    let stored = entries.filter(|(address, entry)| credentials(address, entry).is_some());
+    let has_secret = |found: DockerCredentials| {
+        found
+            .password
+            .or(found.identitytoken)
+            .or(found.registrytoken)
+            .is_some()
+    };
+    let stored =
+        entries.filter(move |(address, entry)| credentials(address, entry).is_some_and(has_secret));
     stored.map(|(address, _)| host(address))
 }
 

@@ -258,6 +258,13 @@ fn roll_back_group(call: &Call<'_>, path: &[&str]) -> Handled {
     let is_one_off = |it: &Workload| it.spec().job().is_some_and(|it| it.is_one_off);
     let deployed = || members(call.state, &group).filter(|it| !is_one_off(it));
     let latest = deployed().map(|it| it.last_change().0).max();
+    // Otherwise `mesos deploy || mesos rollback` would take the good release away.
+    if latest.is_some_and(|latest| deployed().any(|member| member.has_failed_after(latest))) {
+        let message = format!(
+            "The last deployment of '{group}' has failed, and is reverted already. To go further back, roll its members back one by one"
+        );
+        return Err(Error::new(409, message));
+    }
     let touched = deployed().filter(|it| Some(it.last_change().0) == latest);
     let (touched, mut changes, mut lines) = (Vec::from_iter(touched), BTreeMap::new(), Vec::new());
     let has_neighbours = deployed().nth(1).is_some();

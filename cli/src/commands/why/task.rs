@@ -80,7 +80,12 @@ pub(super) async fn explain_task(cluster: &Cluster, task: &Task) -> Result<Strin
     }
     if task.state() == TaskState::TaskFailed {
         match last_errors(cluster, task, "stderr").await {
-            Ok(lines) if lines.is_empty() => text.push_str("It wrote nothing to standard error.\n"),
+            Ok(lines) if lines.is_empty() => match last_errors(cluster, task, "stdout").await {
+                Ok(lines) if !lines.is_empty() => {
+                    write!(text, "\nThe end of its standard output:\n{lines}")?
+                }
+                _ => text.push_str("It wrote nothing to standard error.\n"),
+            },
             Ok(lines) => write!(text, "\nThe end of its standard error:\n{lines}")?,
             Err(error) if error.is_removed() => writeln!(text, "{error}")?,
             Err(error) if error.is_missing_file() => text.push_str(
@@ -158,7 +163,7 @@ fn step(line: &str) -> Option<String> {
     Some(format!("It waits for the download of '{uri}'."))
 }
 
-/// Returns the last lines of a task's standard error.
+/// Returns the last lines of a file with a task's output.
 async fn last_errors(cluster: &Cluster, task: &Task, file: &str) -> Result<String, ClusterError> {
     let size = cluster.read_sandbox(task, file, -1).await?.offset;
     let offset = i64::try_from(size.saturating_sub(STDERR_BYTES)).unwrap_or_default();

@@ -233,7 +233,7 @@ impl Rollback {
             .await;
         let mut restored = Ok(());
         if receipt.deployment.is_some() && !self.watch.no_wait {
-            restored = left_files::after_rollback(scheduler.cluster, &receipt).await;
+            restored = left_files::after_rollback(scheduler, &receipt).await;
         }
         followed?;
         print_state(scheduler, &self.name).await?;

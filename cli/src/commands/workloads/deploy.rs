@@ -245,7 +245,10 @@ impl Deploy {
             .await;
         let mut applied = Ok(());
         if has_waited {
-            applied = left_files::after_deployment(scheduler.cluster, found, receipt).await;
+            applied = left_files::after_deployment(scheduler, found, receipt).await;
+        }
+        if let (Err(failure), Err(files)) = (&followed, &applied) {
+            return Err(format!("{failure}\n{files}").into());
         }
         followed?;
         self.conclude(scheduler, found, has_waited).await?;

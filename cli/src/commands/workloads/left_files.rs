@@ -4,11 +4,10 @@ use std::error::Error;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use client::cluster::Cluster;
-use extensions::image_settings::{LEFT_FILES, LeftFiles, ListedUpload, TriedChange};
+use extensions::image_settings::{KeptVersion, LEFT_FILES, LeftFiles, ListedUpload, TriedChange};
 use scheduler_core::spec::{File, FileContent, Task, Volume};
 use scheduler_core::{Name, Version};
-use scheduler_formats::status::{EditEffect, Receipt, VolumeStatus};
+use scheduler_formats::status::{DeploymentStatus, EditEffect, Receipt, VolumeStatus};
 use scheduler_formats::{Definition, Definitions, Document, Shown};
 use serde_json::Value;
 
@@ -17,8 +16,15 @@ use crate::commands::volumes::client_of;
 use crate::output::{note, print_text};
 use crate::scheduler::Scheduler;
 
-const ADVICE: &str = "`mesos deploy --replace-files` applies them, and keeps a copy of what the program has changed. That would \
-                      mix the files of two databases: for such data, use `mesos volumes import --replace`.";
+const ADVICE: &str = "`mesos deploy --replace-files` applies them, and keeps a copy of what the program has changed. If these are \
+                      a database's files, use `mesos volumes import --replace` instead.";
+
+/// The lists that an agent has put into the sandbox of a task, and the task's version.
+#[derive(Default)]
+struct Report {
+    lists: Vec<LeftFiles>,
+    version: KeptVersion,
+}
 
 /// Lets all kept files of the definitions replace what differs in their volumes.
 pub(super) fn replace_all(definitions: &mut Value) {
@@ -41,7 +47,7 @@ fn is_changed(receipt: &Receipt, definition: &Definition) -> bool {
 
 /// Prints what has become of the definitions' kept files. Fails if a changed service lacks new or changed files.
 pub(super) async fn after_deployment(
-    cluster: &Cluster,
+    scheduler: &Scheduler<'_>,
     found: &Definitions,
     receipt: &Receipt,
 ) -> Result<(), String> {
@@ -49,15 +55,24 @@ pub(super) async fn after_deployment(
     let keeping: Vec<_> = found.workloads.iter().filter(keeps).collect();
     let names: Vec<_> = keeping.iter().map(|definition| &definition.name).collect();
     let mut result = Ok(());
-    for (definition, reports) in keeping.iter().zip(reports(cluster, &names).await) {
+    for (definition, report) in keeping
+        .iter()
+        .zip(reports(scheduler, &names, receipt).await)
+    {
         let (name, is_changed) = (&definition.name, is_changed(receipt, definition));
-        for left in reports
+        for left in report
+            .lists
             .iter()
             .filter(|left| is_changed || left.withheld.is_some())
         {
             note(&describe_result(name, left));
-            if left.withheld > Some(0) && is_changed {
-                result = Err(format!("{name} runs with its former files."));
+            if left.withheld.is_some() && report.version.undo.is_some() && is_changed {
+                result = Err(not_restored(name));
+            } else if left.withheld.is_some() {
+                note(ADVICE);
+                if left.withheld > Some(0) && is_changed {
+                    result = Err(format!("{name} runs with its former files."));
+                }
             }
         }
     }
@@ -65,15 +80,19 @@ pub(super) async fn after_deployment(
 }
 
 /// Prints what has become of the kept files in a rollback. Fails unless all are back.
-pub(super) async fn after_rollback(cluster: &Cluster, receipt: &Receipt) -> Result<(), String> {
+pub(super) async fn after_rollback(
+    scheduler: &Scheduler<'_>,
+    receipt: &Receipt,
+) -> Result<(), String> {
     let names: Vec<_> = receipt.returns.keys().collect();
     let mut result = Ok(());
-    for (name, reports) in names.iter().zip(reports(cluster, &names).await) {
-        for left in &reports {
+    for (name, report) in names.iter().zip(reports(scheduler, &names, receipt).await) {
+        for left in &report.lists {
             note(&describe_result(name, left));
             if left.withheld.is_some() {
                 result = Err(format!(
-                    "{name} is back at its former version, but its files are not. Deploy that version's folder with --replace-files."
+                    "{} Another rollback would undo this one.",
+                    not_restored(name)
                 ));
             }
         }
@@ -81,26 +100,43 @@ pub(super) async fn after_rollback(cluster: &Cluster, receipt: &Receipt) -> Resu
     result
 }
 
-/// Returns for each service or job the lists that its agent has put into the sandbox of its latest task.
-async fn reports(cluster: &Cluster, names: &[&Name]) -> Vec<Vec<LeftFiles>> {
-    if names.is_empty() {
+fn not_restored(name: &Name) -> String {
+    format!(
+        "{name} is back at its former version, but its files are not. Check that version out, and deploy it with --replace-files."
+    )
+}
+
+/// Returns the report of each service's or job's latest task. Of a task from before the deployment, only conflicts count.
+async fn reports(scheduler: &Scheduler<'_>, names: &[&Name], receipt: &Receipt) -> Vec<Report> {
+    let Some(id) = receipt.deployment.as_ref().filter(|_| !names.is_empty()) else {
         return Vec::new();
-    }
-    let tasks = cluster.tasks().await.unwrap_or_default().tasks;
+    };
+    let deployment = scheduler
+        .get::<DeploymentStatus>(&format!("deployments/{id}"))
+        .await;
+    let start = deployment
+        .ok()
+        .and_then(|deployment| deployment.version.parse::<Version>().ok());
+    let tasks = scheduler.cluster.tasks().await.unwrap_or_default().tasks;
     let mut all = Vec::new();
     for name in names {
-        let mut reports = Vec::new();
+        let mut report = Report::default();
         // Most tasks have no such file.
         if let Some(task) = tasks.iter().rfind(|task| task.name == name.task_name())
-            && let Ok(part) = cluster.read_sandbox(task, LEFT_FILES, 0).await
+            && let Ok(part) = scheduler.cluster.read_sandbox(task, LEFT_FILES, 0).await
         {
-            reports.extend(
-                part.data
-                    .lines()
-                    .flat_map(serde_json::from_str::<LeftFiles>),
-            );
+            report.version = KeptVersion::of(task.labels.as_ref());
+            let is_earlier =
+                (report.version.number.zip(start)).is_some_and(|(own, start)| own < start.0);
+            let lists = part
+                .data
+                .lines()
+                .flat_map(serde_json::from_str::<LeftFiles>);
+            report
+                .lists
+                .extend(lists.filter(|left| !is_earlier || left.withheld.is_some()));
         }
-        all.push(reports);
+        all.push(report);
     }
     all
 }
@@ -188,7 +224,7 @@ async fn preview(
                     list(&left, "")
                 )
             }
-            Ok(Some(left)) => format!("{usual}:{}", list(&left, "would be removed")),
+            Ok(Some(left)) => format!("{usual}:{}", list(&left, "would be")),
             Err(error) => format!(
                 "can't be compared with its volume on {}: {error}",
                 copy.host
@@ -226,11 +262,11 @@ fn is_mounted(copy: &VolumeStatus, definition: &Definition, folder: &str) -> boo
 }
 
 fn describe_result(name: &Name, left: &LeftFiles) -> String {
-    let files = list(left, "was removed");
+    let files = list(left, "was");
     match left.withheld {
-        Some(_) => format!(
-            "{name}: a mounted folder has got none of its changes, because of:{files}\n{ADVICE}"
-        ),
+        Some(_) => {
+            format!("{name}: a mounted folder has got none of its changes, because of:{files}")
+        }
         None if left.paths.is_empty() => format!("{name}: in its volumes:{files}"),
         None => format!(
             "{name}: in its volumes:{files}\n`mesos deploy --replace-files` removes those that no program has changed, and saves them."
@@ -238,8 +274,8 @@ fn describe_result(name: &Name, left: &LeftFiles) -> String {
     }
 }
 
-/// Returns a line for each file. `removal` says whether a removed one is gone already.
-fn list(left: &LeftFiles, removal: &str) -> String {
+/// Returns a line for each file. `tense` says whether the saved ones are gone already.
+fn list(left: &LeftFiles, tense: &str) -> String {
     let mut text = String::new();
     let fate = if left.withheld.is_some() {
         ":"
@@ -253,9 +289,10 @@ fn list(left: &LeftFiles, removal: &str) -> String {
         let _ = write!(text, "\n  and {} more", left.further);
     }
     for path in &left.removed {
+        let name = path.rsplit('/').next().unwrap_or_default().escape_debug();
         let _ = write!(
             text,
-            "\n  {} {removal}, and saved as .NAME.saved-N~",
+            "\n  {} {tense} taken out, and saved as .{name}.saved-*",
             path.escape_debug()
         );
     }

@@ -69,8 +69,7 @@ impl Secret {
                 restart,
                 watch,
             }) => {
-                let value = read_value(name)?;
-                let effect = effect(name, &value)?;
+                let (value, effect) = prepare(name, read_value(name)?)?;
                 let () = scheduler
                     .call(Method::PUT, &format!("secrets/{name}"), value)
                     .await?;
@@ -111,12 +110,15 @@ async fn restart_users(
     watch.follow(scheduler, receipt.deployment).await
 }
 
-/// Returns a sentence on the use of a new value. Refuses a group's login for registries that no agent could use.
-fn effect(name: &Name, value: &[u8]) -> Result<String, String> {
+/// Returns the value to store, and a sentence on its use. Refuses a group's login for registries that no agent could use.
+fn prepare(name: &Name, value: Bytes) -> Result<(Bytes, String), String> {
     let Some((group, REGISTRY_LOGIN)) = name.as_str().rsplit_once('/') else {
-        return Ok("Tasks that start from now on get this value.".to_owned());
+        return Ok((
+            value,
+            "Tasks that start from now on get this value.".to_owned(),
+        ));
     };
-    let config = serde_json::from_str(&text_file::decode(value))
+    let config: serde_json::Value = serde_json::from_str(&text_file::decode(&value))
         .map_err(|error| format!("{name} must be JSON like Docker's config.json: {error}"))?;
     let registries: Vec<_> = docker::credentials::stored_registries(&config).collect();
     if registries.is_empty() {
@@ -125,10 +127,12 @@ fn effect(name: &Name, value: &[u8]) -> Result<String, String> {
             "The input has no password, perhaps because Docker keeps it in a credential helper. Write {example}"
         ));
     }
-    Ok(format!(
+    let effect = format!(
         "The services and jobs of {group} now log in with it to {}.",
         registries.join(", ")
-    ))
+    );
+    // Agents read only UTF-8.
+    Ok((config.to_string().into(), effect))
 }
 
 fn read_value(name: &Name) -> Result<Bytes, Box<dyn Error>> {

@@ -55,7 +55,8 @@ impl Workload {
         let paths = self.undone_files(target).map(|file| Path::new(&file.path));
         let emptied: BTreeSet<_> = paths.filter(has_no_upload).map(PathBuf::from).collect();
         Some(Undo {
-            after: target.version.0,
+            // A conflict may have kept the target's own undo from being applied.
+            after: (target.undo.as_ref()).map_or(target.version.0, |undo| undo.after),
             emptied: emptied.into_iter().collect(),
         })
     }

@@ -67,6 +67,12 @@ impl Workload {
         })
     }
 
+    /// Returns whether a version after this one has failed.
+    pub fn has_failed_after(&self, version: Version) -> bool {
+        (self.revisions.values())
+            .any(|revision| revision.version > version && self.has_failed(revision))
+    }
+
     /// Returns whether a restart has made this copy of the serving version while another one waited. The restart
     /// repeats the waiting version a millisecond later.
     pub fn is_renewal(&self, revision: &Revision) -> bool {
@@ -115,6 +121,9 @@ impl Workload {
     /// Returns whether a rollback to a definition would change more than the scale.
     fn differs_from(&self, spec: &Spec) -> bool {
         let Some(job) = spec.job() else {
+            // A version that has only asked to replace files repeats the one before.
+            let mut spec = spec.clone();
+            spec.task.keep_replacing(&self.spec().task);
             return !spec.has_same_instances(self.spec());
         };
         // A rollback neither pauses nor resumes.

@@ -111,6 +111,23 @@ fn a_deployment_of_the_former_files_launches_a_task_that_brings_them() {
     assert_eq!(launches(cluster).last(), Some(&"v1"));
 }
 
+#[test]
+fn a_rollback_passes_a_version_that_differs_only_by_replacing_files_and_its_undo_is_repeated() {
+    let cluster = &mut resolved_images::cluster(1);
+    cluster.deploy(put("shop/web", site("v1", Some("a"))));
+    let first = cluster.workload("shop/web").current.version;
+    let mut second = site("v2", Some("b"));
+    cluster.deploy(put("shop/web", second.clone()));
+    second.task.files[0].replaces = true;
+    cluster.deploy(put("shop/web", second));
+    for command in ["v1", "v2", "v1"] {
+        let previous = cluster.workload("shop/web").previous_version();
+        cluster.deploy(Change::Revert(name("shop/web"), previous));
+        assert_eq!(launches(cluster).last(), Some(&command));
+    }
+    assert_eq!(undo_of_last_launch(cluster).unwrap().after, first.0);
+}
+
 /// Returns a release whose migration runs on deployment, or is a plain job that the service names.
 fn release(version: &str, is_on_deploy: bool) -> Vec<Change> {
     let command = format!("migrate-{version}");

@@ -105,8 +105,12 @@ pub(super) fn check(
         Some(last) => (last, Conflicts::new()),
     };
     let lacking = Lacking::find(volume, &last, new, removal)?;
-    if !is_first && *removal != Removal::All {
+    if !is_first {
         conflicts = with_last_upload(volume, &last, new, &lacking.removed)?;
+    }
+    let mut saved = Vec::from_iter(lacking.removed.iter().cloned());
+    if !is_first && *removal == Removal::All {
+        saved.extend(conflicts.drain(..).map(|(path, _)| path));
     }
     let place = |path: &PathBuf| {
         target
@@ -127,8 +131,8 @@ pub(super) fn check(
                 .iter()
                 .map(|path| (path.clone(), LeftCause::Removed)),
         );
-        report.removed = lacking.removed.iter().take(MAX_NOTES).map(place).collect();
-        report.further_removed = lacking.removed.len().saturating_sub(MAX_NOTES);
+        report.removed = saved.iter().take(MAX_NOTES).map(place).collect();
+        report.further_removed = saved.len().saturating_sub(MAX_NOTES);
     } else {
         report.withheld = Some(new.iter().filter(differs).count());
     }

@@ -217,6 +217,17 @@ fn by_default_an_upload_that_would_replace_a_containers_file_changes_nothing() {
         assert_eq!(fixture.content(), before);
     }
     fixture.replaces = true;
+    let saved = fixture.try_upload(next).unwrap().removed;
+    assert_eq!(
+        saved,
+        [
+            "/app/gone",
+            "/app/to-file",
+            "/app/both",
+            "/app/folder/a",
+            "/app/new"
+        ]
+    );
     fixture.start(next);
     assert_eq!(
         fixture.content(),

@@ -104,3 +104,21 @@ fn commands_beside_a_waiting_canary_wait_for_their_effect_and_mix_no_versions() 
     site.mesos(0, "rollback --timeout=60 shop/web", "");
     assert_has(&site.mesos(1, "rollback shop", ""), "one by one");
 }
+
+#[test]
+fn the_rollback_of_a_group_spares_the_good_release_after_a_revert() {
+    let site = ServiceCluster::start(27_600);
+    let deploy = |status, command: &str| {
+        let file = format!(
+            "service: shop/web\nports: []\ncommand: {command}\nrollout: {{min_uptime: 1, max_failures: 1}}\n"
+        );
+        site.mesos(status, "deploy --timeout=60 -", &file)
+    };
+    deploy(0, "sleep 601");
+    deploy(0, "sleep 602");
+    let failure = deploy(1, "echo bad setting; exit 1");
+    assert_has(&failure, "standard output:\n  bad setting");
+    assert_has(&failure, "It was reverted");
+    assert_has(&site.mesos(1, "rollback shop", ""), "is reverted already");
+    assert_has(&site.mesos(0, "show shop/web", ""), "sleep 602");
+}

@@ -164,7 +164,8 @@ fn log_in_to_the_registry(pipeline: &Pipeline<'_>) {
             .refused("mesos deploy .")
             .contains("refuses the credentials")
     );
-    pipeline.run(&set(&pipeline.registry.docker_config(PASSWORD)));
+    let login = set(&pipeline.registry.docker_config(PASSWORD));
+    pipeline.run(&login.replace("| mesos", "| iconv -t UTF-16 | mesos"));
 }
 
 fn break_three_releases(pipeline: &Pipeline<'_>) {
@@ -178,13 +179,15 @@ fn break_three_releases(pipeline: &Pipeline<'_>) {
         .machine
         .wait_until("mesos status shop/worker | grep '1/1, running'");
     pipeline.assert_serves(2);
+    // A writable folder is shared by all versions, so its files are harder to bring back.
+    pipeline.run("sed -i s/conf.d:ro/conf.d/ compose.yaml");
     pipeline.release(4);
 
     pipeline.push(5, "", "");
     pipeline.run("echo no-such-directive > conf.d/added.conf");
     let printed = pipeline.refused("mesos deploy .");
     assert!(
-        printed.contains("/app/conf.d/added.conf was removed"),
+        printed.contains("/app/conf.d/added.conf was taken out"),
         "{printed}"
     );
     pipeline.run("rm conf.d/added.conf; mesos rollback shop");
@@ -217,7 +220,7 @@ fn roll_back(pipeline: &Pipeline<'_>) {
     pipeline.release(9);
     let preview = pipeline.run("mesos rollback --dry-run shop");
     assert!(
-        preview.contains("/app/conf.d/sale.conf would be removed"),
+        preview.contains("/app/conf.d/sale.conf would be taken out"),
         "{preview}"
     );
     pipeline.run(&blocks_of(PAGE, "text")[2]);
