@@ -214,12 +214,13 @@ fn keep_files(shop: &Shop) {
         "\"/conf/both\" has changed both",
     );
     // The service has run all the time.
-    let merged = "both:2 new:task own:2 theirs:task .both.saved-1~:task 2 1234:600";
+    let merged =
+        "both:2 new:task own:2 theirs:task .both.saved-1~:task .gone.saved-1~:1 2 1234:600";
     assert_has(&shop.exec("web", look), merged);
     shop.deploy("service", "web", keys, "exec sleep 600");
     assert_has(&shop.exec("web", look), merged);
     shop.machine.mesos(0, "rollback shop/web", "");
-    let former = "both:1 gone:1 new:task own:1 theirs:task .both.saved-1~:task 1 ";
+    let former = "both:1 gone:1 new:task own:1 theirs:task .both.saved-1~:task .gone.saved-1~:1 1 ";
     assert_has(&shop.exec("web", look), former);
 }
 
