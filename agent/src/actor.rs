@@ -17,7 +17,7 @@ use files::FileRoots;
 use messages::protocol::{AuthenticatorToClient, ExecutorToAgent, MasterToAgent};
 use messages::v1;
 use runtime::http::Responder;
-use runtime::{Actor, Context, Declaration, Pid, local_message};
+use runtime::{Context, Pid, actor, local_message};
 use runtime_core::libprocess::Peer;
 use tokio::sync::oneshot;
 use tracing::error;
@@ -25,7 +25,7 @@ use tracing::error;
 use crate::api::About;
 use crate::daemon::Ended;
 use crate::effects::Streams;
-use crate::inspection::Inspections;
+use crate::inspection::{InspectExecutor, Inspections};
 use crate::launch_trace::LaunchTrace;
 use crate::leader;
 use crate::login::Login;
@@ -282,88 +282,118 @@ impl BatchActor for Agent {
     }
 }
 
-impl Actor for Agent {
-    const KIND: &'static str = "agent";
+#[actor]
+impl Agent {
+    #[on_any]
+    fn login_message(
+        &mut self,
+        from: &Pid,
+        message: AuthenticatorToClient,
+        context: &Context<'_, Self>,
+    ) {
+        self.log_in(from, message, context);
+    }
 
-    fn declare(declaration: &mut Declaration<Self>) {
-        declaration
-            .on_any(
-                |agent: &mut Self, from, message: AuthenticatorToClient, context| {
-                    agent.log_in(from, message, context);
-                },
-            )
-            .on_any(|agent: &mut Self, from, message: MasterToAgent, context| {
-                let input = Input::Master {
-                    from: from.clone(),
-                    message: Box::new(message),
-                };
-                agent.input(input, context);
-            })
-            .on_any(
-                |agent: &mut Self, from, message: ExecutorToAgent, context| {
-                    if let ExecutorToAgent::StatusUpdate(message) = &message
-                        && let Some(executor_id) = &message.update.executor_id
-                    {
-                        let framework_id = &message.update.framework_id;
-                        let state = message.update.status.state();
-                        agent.inspect_container(framework_id, executor_id, state, context);
-                    }
-                    let input = Input::Driver {
-                        from: from.clone(),
-                        message: Box::new(message),
-                    };
-                    agent.input(input, context);
-                },
-            )
-            .on(
-                "A scheduler's request for the launches that the agent remembers.",
-                |agent, from, request: Recall, context| {
-                    let from = from.clone();
-                    agent.input(Input::Recall { from, request }, context);
-                },
-            )
-            .on_local(
-                "A call of the executor API.",
-                |agent, _, ExecutorCall(waiting, call), context| {
-                    agent.executor_call(waiting, call, context)
-                },
-            )
-            .on_local(
-                "Asks an executor for its actors.",
-                |agent, _, request, context| agent.inspect_executor(request, context),
-            )
-            .on_local(
-                "A call for a nested container.",
-                |agent, _, NestedCall(call, decided), context| {
-                    agent.container_call(call, decided, context)
-                },
-            )
-            .on_local(
-                "A nested container was launched, or has ended.",
-                |agent, _, NestedReport(input), context| agent.nested_input(input, context),
-            )
-            .on_local(
-                "Batches were collected or released.",
-                |agent, _, Reviewed(changes), context| {
-                    agent.input(Input::ResultsReviewed(changes), context)
-                },
-            )
-            .on_local(
-                "Lists the sandboxes that are kept for batches.",
-                |agent, _, ListKept(reply), _| drop(reply.send(agent.core.kept_sandboxes())),
-            )
-            .on_local(
-                "Shuts down the executors, and leaves the cluster.",
-                |agent, _, Leave, context| agent.input(Input::Unregister, context),
-            )
-            .on_local(
-                "Kills the tasks, and exits.",
-                |agent, _, MachineShutdown, context| agent.input(Input::MachineShutdown, context),
-            )
-            .on_local(
-                "Signals when all changes are written.",
-                |agent, _, AwaitWrites(written), _| agent.written = Some(written),
-            );
+    #[on_any]
+    fn master_message(
+        &mut self,
+        from: &Pid,
+        message: MasterToAgent,
+        context: &mut Context<'_, Self>,
+    ) {
+        let (from, message) = (from.clone(), Box::new(message));
+        self.input(Input::Master { from, message }, context);
+    }
+
+    #[on_any]
+    fn driver_message(
+        &mut self,
+        from: &Pid,
+        message: ExecutorToAgent,
+        context: &mut Context<'_, Self>,
+    ) {
+        if let ExecutorToAgent::StatusUpdate(message) = &message
+            && let Some(executor_id) = &message.update.executor_id
+        {
+            let framework_id = &message.update.framework_id;
+            let state = message.update.status.state();
+            self.inspect_container(framework_id, executor_id, state, context);
+        }
+        let (from, message) = (from.clone(), Box::new(message));
+        self.input(Input::Driver { from, message }, context);
+    }
+
+    /// A scheduler's request for the launches that the agent remembers.
+    #[on]
+    fn recall_launches(&mut self, from: &Pid, request: Recall, context: &mut Context<'_, Self>) {
+        let from = from.clone();
+        self.input(Input::Recall { from, request }, context);
+    }
+
+    /// A call of the executor API.
+    #[on_local]
+    fn executor_called(
+        &mut self,
+        ExecutorCall(waiting, call): ExecutorCall,
+        context: &mut Context<'_, Self>,
+    ) {
+        self.executor_call(waiting, call, context);
+    }
+
+    /// Asks an executor for its actors.
+    #[on_local]
+    fn inspection_requested(&mut self, request: InspectExecutor, context: &mut Context<'_, Self>) {
+        self.inspect_executor(request, context);
+    }
+
+    /// A call for a nested container.
+    #[on_local]
+    fn container_called(
+        &mut self,
+        NestedCall(call, decided): NestedCall,
+        context: &mut Context<'_, Self>,
+    ) {
+        self.container_call(call, decided, context);
+    }
+
+    /// A nested container was launched, or has ended.
+    #[on_local]
+    fn container_reported(
+        &mut self,
+        NestedReport(input): NestedReport,
+        context: &mut Context<'_, Self>,
+    ) {
+        self.nested_input(input, context);
+    }
+
+    /// Batches were collected or released.
+    #[on_local]
+    fn results_reviewed(&mut self, Reviewed(changes): Reviewed, context: &mut Context<'_, Self>) {
+        self.input(Input::ResultsReviewed(changes), context);
+    }
+
+    /// Lists the sandboxes that are kept for batches.
+    #[on_local]
+    fn list_kept(&self, ListKept(reply): ListKept) {
+        drop(reply.send(self.core.kept_sandboxes()));
+    }
+
+    /// Shuts down the executors, and leaves the cluster.
+    #[on_local]
+    fn leave_cluster(&mut self, _: Leave, context: &mut Context<'_, Self>) {
+        self.input(Input::Unregister, context);
+    }
+
+    /// Kills the tasks, and exits.
+    #[on_local]
+    fn machine_shuts_down(&mut self, _: MachineShutdown, context: &mut Context<'_, Self>) {
+        self.input(Input::MachineShutdown, context);
+    }
+
+    /// Signals when all changes are written.
+    #[on_local]
+    fn await_writes(&mut self, AwaitWrites(written): AwaitWrites) {
+        self.written = Some(written);
     }
 
     fn initialize(&mut self, context: &mut Context<'_, Self>) {

@@ -7,16 +7,19 @@ use std::sync::Arc;
 
 use daemon::v1_api::SharedEvent;
 use daemon::{Batch, BatchActor, CredentialsFile};
+use master_core::allocator::messages::Offers;
 use master_core::registry::Registry;
 use master_core::{Effect, Input, Master as Core, Reregistration, Snapshot, Token};
 use messages::internal::FrameworkErrorMessage;
 use messages::protocol::{AgentToMaster, ClientToAuthenticator, FrameworkToMaster};
 use messages::v1;
 use model::acls::Acls;
-use runtime::{Actor, Context, Declaration, Pid, local_message};
+use runtime::{Context, Pid, actor, local_message};
 use tokio::sync::Semaphore;
 use tracing::{error, info, warn};
 
+use crate::api::election::CheckZooKeeper;
+use crate::api::pages::masters::ListMasters;
 use crate::api::{self, About};
 use crate::busy_frameworks::BusyFrameworks;
 use crate::calls::{Calls, OperatorCall, SchedulerCall};
@@ -161,30 +164,6 @@ impl Master {
         }
     }
 
-    /// Passes a scheduler's call to the core. Keeps its responder for the outcome, unless it was answered already.
-    fn scheduler_call(&mut self, _: &Pid, call: SchedulerCall, context: &mut Context<'_, Self>) {
-        let input = Input::SchedulerCall {
-            token: call
-                .waiting
-                .map_or(Token::ANSWERED, |it| self.calls.add(it)),
-            stream: call.stream,
-            principal: call.principal,
-            call: call.call,
-        };
-        self.receive_from(call.client, input, context);
-    }
-
-    /// Passes an operator's call to the core, and keeps its responder for the outcome.
-    fn operator_call(&mut self, _: &Pid, call: OperatorCall, context: &mut Context<'_, Self>) {
-        let client = call.waiting.responder.peer().map(|peer| peer.ip());
-        let input = Input::OperatorCall {
-            token: self.calls.add(call.waiting),
-            principal: call.principal,
-            call: call.call,
-        };
-        self.receive_from(client, input, context);
-    }
-
     /// Returns the message that is being handled, unless the core refuses its sender.
     fn admit(&mut self, input: Input, context: &Context<'_, Self>) -> Option<Input> {
         let admit = |effects: &mut _| self.core.admit(input, context.peer(), effects);
@@ -219,99 +198,145 @@ impl Master {
     }
 }
 
-impl Actor for Master {
-    const KIND: &'static str = "master";
+#[actor]
+impl Master {
+    #[on_any]
+    fn log_in(
+        &mut self,
+        from: &Pid,
+        message: ClientToAuthenticator,
+        context: &mut Context<'_, Self>,
+    ) {
+        let (from, peer) = (from.clone(), context.peer());
+        self.receive(
+            Input::Login {
+                from,
+                peer,
+                message,
+            },
+            context,
+        );
+    }
 
-    fn declare(declaration: &mut Declaration<Self>) {
-        declaration
-            .on_any(
-                |master: &mut Self, from, message: ClientToAuthenticator, context| {
-                    let (from, peer) = (from.clone(), context.peer());
-                    master.receive(
-                        Input::Login {
-                            from,
-                            peer,
-                            message,
-                        },
-                        context,
-                    );
-                },
-            )
-            .on_any(|master: &mut Self, from, message: AgentToMaster, context| {
-                let (from, message) = (from.clone(), Box::new(message));
-                master.receive_from_agent(Input::Agent { from, message }, context);
-            })
-            // Overrides `on_any` for `ReregisterSlaveMessage`, so it must come after it. Agents are always on other
-            // nodes, so the message arrives encoded.
-            .on(
-                "Registers an agent that has an ID, with its tasks and executors.",
-                |master, from, message: Reregistration, context| {
-                    let (from, message) = (from.clone(), Box::new(message));
-                    master.receive_from_agent(Input::Reregistration { from, message }, context);
-                },
-            )
-            .on_any(
-                |master: &mut Self, from, message: FrameworkToMaster, context| {
-                    let input = crate::driver::input_of(from, message);
-                    if let Some(input) = master.admit(input, context) {
-                        master.receive_from_driver(from, input, context);
-                    }
-                },
-            )
-            .on(
-                "Lists the stores of uploads.",
-                |master, from, uploads::FindStores, context| {
-                    context.send(
-                        from,
-                        crate::upload_stores::find(&master.batch.published().load()),
-                    );
-                },
-            )
-            .on_local("A call of the scheduler API.", Self::scheduler_call)
-            .on_local("A call of the operator API.", Self::operator_call)
-            .on_local("Checks the servers of ZooKeeper.", api::election::check)
-            .on_local("Lists the other masters.", api::pages::masters::list_others)
-            .on_local(
-                "The registry was read.",
-                |master: &mut Self, _, recovered: Recovered, context| {
-                    let registry = Registry::from_proto(*recovered.registry);
-                    master.input(Input::Recovered(Box::new(registry)), context);
-                    master.end_batch(context);
-                    context.trace().offer(launch_trace::TOPIC);
-                    info!(id = master.info.id, "elected: the registry is recovered");
-                },
-            )
-            .on_local(
-                "A change of the registry is durable.",
-                |master, _, applied: Applied, context| {
-                    let result = Ok(applied.changed);
-                    master.input(
-                        Input::Written {
-                            ticket: applied.ticket,
-                            result,
-                        },
-                        context,
-                    );
-                },
-            )
-            .on_local(
-                "The registrar gave up.",
-                |master, _, failed: Failed, context| {
-                    master.exit(failed.reason, context);
-                },
-            )
-            .on_local(
-                "The allocator found offers.",
-                |master, _, offers, context| master.input(Input::Offers(offers), context),
-            )
-            .on_local(
-                "The ACLs have changed.",
-                |master, _, AclsChanged(acls), context| {
-                    master.input(Input::AclsChanged(acls), context);
-                    master.end_batch(context);
-                    info!("the ACLs have changed");
-                },
-            );
+    #[on_any]
+    fn agent_message(
+        &mut self,
+        from: &Pid,
+        message: AgentToMaster,
+        context: &mut Context<'_, Self>,
+    ) {
+        let (from, message) = (from.clone(), Box::new(message));
+        self.receive_from_agent(Input::Agent { from, message }, context);
+    }
+
+    /// Registers an agent that has an ID, with its tasks and executors.
+    // Overrides `agent_message` for `ReregisterSlaveMessage`, so it must come after it. Agents are always on other
+    // nodes, so the message arrives encoded.
+    #[on]
+    fn reregistration(
+        &mut self,
+        from: &Pid,
+        message: Reregistration,
+        context: &mut Context<'_, Self>,
+    ) {
+        let (from, message) = (from.clone(), Box::new(message));
+        self.receive_from_agent(Input::Reregistration { from, message }, context);
+    }
+
+    #[on_any]
+    fn driver_message(
+        &mut self,
+        from: &Pid,
+        message: FrameworkToMaster,
+        context: &mut Context<'_, Self>,
+    ) {
+        if let Some(input) = self.admit(crate::driver::input_of(from, message), context) {
+            self.receive_from_driver(from, input, context);
+        }
+    }
+
+    /// Lists the stores of uploads.
+    #[on]
+    fn find_stores(&self, from: &Pid, _: uploads::FindStores, context: &Context<'_, Self>) {
+        context.send(
+            from,
+            crate::upload_stores::find(&self.batch.published().load()),
+        );
+    }
+
+    /// A call of the scheduler API.
+    #[on_local]
+    fn scheduler_call(&mut self, call: SchedulerCall, context: &mut Context<'_, Self>) {
+        let input = Input::SchedulerCall {
+            token: call
+                .waiting
+                .map_or(Token::ANSWERED, |waiting| self.calls.add(waiting)),
+            stream: call.stream,
+            principal: call.principal,
+            call: call.call,
+        };
+        self.receive_from(call.client, input, context);
+    }
+
+    /// A call of the operator API.
+    #[on_local]
+    fn operator_call(&mut self, call: OperatorCall, context: &mut Context<'_, Self>) {
+        let client = call.waiting.responder.peer().map(|peer| peer.ip());
+        let input = Input::OperatorCall {
+            token: self.calls.add(call.waiting),
+            principal: call.principal,
+            call: call.call,
+        };
+        self.receive_from(client, input, context);
+    }
+
+    /// Checks the servers of ZooKeeper.
+    #[on_local]
+    fn check_zookeeper(&mut self, message: CheckZooKeeper, context: &mut Context<'_, Self>) {
+        api::election::check(self, message, context);
+    }
+
+    /// Lists the other masters.
+    #[on_local]
+    fn list_masters(&mut self, message: ListMasters, context: &mut Context<'_, Self>) {
+        api::pages::masters::list_others(self, message, context);
+    }
+
+    /// The registry was read.
+    #[on_local]
+    fn registry_recovered(&mut self, recovered: Recovered, context: &mut Context<'_, Self>) {
+        let registry = Registry::from_proto(*recovered.registry);
+        self.input(Input::Recovered(Box::new(registry)), context);
+        self.end_batch(context);
+        context.trace().offer(launch_trace::TOPIC);
+        info!(id = self.info.id, "elected: the registry is recovered");
+    }
+
+    /// A change of the registry is durable.
+    #[on_local]
+    fn registry_written(&mut self, applied: Applied, context: &mut Context<'_, Self>) {
+        let (ticket, result) = (applied.ticket, Ok(applied.changed));
+        self.input(Input::Written { ticket, result }, context);
+    }
+
+    /// The registrar gave up.
+    #[on_local]
+    fn registrar_failed(&mut self, failed: Failed, context: &mut Context<'_, Self>) {
+        self.exit(failed.reason, context);
+    }
+
+    /// The allocator found offers.
+    #[on_local]
+    fn offers_found(&mut self, offers: Offers, context: &mut Context<'_, Self>) {
+        self.input(Input::Offers(offers), context);
+    }
+
+    /// The ACLs have changed.
+    #[on_local]
+    fn acls_changed(&mut self, AclsChanged(acls): AclsChanged, context: &mut Context<'_, Self>) {
+        self.input(Input::AclsChanged(acls), context);
+        self.end_batch(context);
+        info!("the ACLs have changed");
     }
 
     fn initialize(&mut self, context: &mut Context<'_, Self>) {

@@ -12,8 +12,9 @@ import { updateTraces } from "./traces.js";
  * @typedef {{address: string, is_connected: boolean, is_full: boolean, links: string[], messages_sent: number,
  *   messages_dropped: number, waiting_messages: number, unanswered_ms: number | null}} Peer
  * @typedef {{to: string, name: string, from: string, reason: string, count: number, last_ms: number}} Dropped
+ * @typedef {{actor: string, reason: string, at_ms: number}} Exit
  * @typedef {{address: string, now_ms: number, actors: Actor[], actor_count: number,
- *   flows: import("./flows.js").Flow[], peers: Peer[], peer_count: number, dropped: Dropped[]}} View
+ *   flows: import("./flows.js").Flow[], peers: Peer[], peer_count: number, dropped: Dropped[], exits?: Exit[]}} View
  */
 
 /** Number of samples over which rates are averaged. */
@@ -180,6 +181,14 @@ function drawPeers({ peers, peer_count }) {
 }
 
 /** @param {View} view */
+function drawExits({ exits = [], now_ms }) {
+  const rows = exits.map((exit) => [exit.actor, exit.reason, `${time(Math.max(now_ms - exit.at_ms, 0))} ago`]);
+  /** @type {[string, string][]} */
+  const columns = [["Actor", ""], ["End", ""], ["When", ".n"]];
+  byId("exit-table").replaceChildren(rows.length > 0 ? table(columns, rows) : html("p.soft", "None."));
+}
+
+/** @param {View} view */
 function drawDrops({ dropped, now_ms }) {
   const rows = dropped.slice(0, MAX_DROPS).map((it) => [
     it.name, it.from, it.to, it.reason, number(it.count), `${time(Math.max(now_ms - it.last_ms, 0))} ago`,
@@ -209,6 +218,7 @@ function draw(view) {
   drawFlows(view.flows, samples[0].flows, (view.now_ms - samples[0].now_ms) / 1e3, stuck);
   drawPeers(view);
   drawDrops(view);
+  drawExits(view);
 }
 
 repeat(async () => {

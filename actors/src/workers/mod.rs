@@ -23,17 +23,13 @@
 //! ```no_run
 //! use actors::framework::Runner;
 //! use actors::workers::{Worker, Workers};
-//! # use actors::runtime::{Actor, Declaration, Pid};
+//! # use actors::runtime::{self, Pid, actor};
 //! # struct Coordinator;
-//! # impl Actor for Coordinator {
-//! #     const KIND: &'static str = "coordinator";
-//! #     fn declare(_: &mut Declaration<Self>) {}
-//! # }
+//! # #[actor]
+//! # impl Coordinator {}
 //! # struct Searcher { coordinator: Pid }
-//! # impl Actor for Searcher {
-//! #     const KIND: &'static str = "searcher";
-//! #     fn declare(_: &mut Declaration<Self>) {}
-//! # }
+//! # #[actor]
+//! # impl Searcher {}
 //!
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
 //! if let Some(worker) = Worker::join().await? {

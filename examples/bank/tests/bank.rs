@@ -30,8 +30,15 @@ fn a_customer_hears_of_the_panic_and_the_bank_returns() {
     };
     assert_eq!(deposit(5), "the balance is 5\n");
 
-    let url = format!("http://{}/bank/bank.Deposit", &pid["bank@".len()..]);
-    let curl = ["--silent", "--noproxy", "*", "--data", "2", &url];
+    let url = format!("http://{}/bank/bank.deposit", &pid["bank@".len()..]);
+    let curl = [
+        "--silent",
+        "--noproxy",
+        "*",
+        "--data",
+        r#"{"amount": 2}"#,
+        &url,
+    ];
     assert_eq!(printed(Command::new("curl").args(curl)), "7");
 
     let failure = deposit(u64::MAX);

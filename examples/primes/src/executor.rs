@@ -7,7 +7,7 @@ use actors::Bytes;
 use actors::executor_driver::{ExecutorActor, ExecutorDriver, ShutdownReason};
 use actors::messages::v1::{KillPolicy, TaskId, TaskInfo, TaskState, TaskStatus};
 use actors::payload::Payload;
-use actors::runtime::{Actor, Context, Declaration};
+use actors::runtime::{self, Context, actor};
 
 use crate::protocol::{Count, Counted, Progress, ReportProgress};
 
@@ -75,11 +75,8 @@ fn is_prime(number: u64) -> bool {
     number >= 2 && (2..=number.isqrt()).all(|divisor| !number.is_multiple_of(divisor))
 }
 
-impl Actor for Counter {
-    const KIND: &'static str = "counter";
-
-    fn declare(_: &mut Declaration<Self>) {}
-
+#[actor]
+impl Counter {
     fn initialize(&mut self, context: &mut Context<'_, Self>) {
         self.driver.start(context);
     }

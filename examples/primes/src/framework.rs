@@ -10,8 +10,8 @@ use actors::messages::v1::{
 };
 use actors::model::{Role, task_state::TaskStateExt as _};
 use actors::payload::Payload;
-use actors::runtime::http::{Help, Method, Request, Responder, Response};
-use actors::runtime::{Actor, Context, Declaration};
+use actors::runtime::http::{Method, Request, Responder, Response};
+use actors::runtime::{self, Context, actor};
 use actors::scheduler_driver::{Refusal, SchedulerActor, SchedulerDriver};
 use actors::state::Kept;
 use serde::{Deserialize, Serialize};
@@ -79,14 +79,6 @@ impl Primes {
             eprintln!("{error}");
             std::process::exit(1);
         }
-    }
-
-    fn jobs(&mut self, request: Request, responder: Responder, _: &mut Context<'_, Self>) {
-        responder.answer(match request.method() {
-            Method::Get | Method::Head => self.list_jobs(),
-            Method::Post => self.add_job(&String::from_utf8_lossy(request.body())),
-            _ => Response::text(405, "Use GET or POST"),
-        });
     }
 
     fn list_jobs(&self) -> Response {
@@ -164,20 +156,23 @@ impl Primes {
     }
 }
 
-impl Actor for Primes {
-    const KIND: &'static str = "primes";
-
-    fn declare(declaration: &mut Declaration<Self>) {
-        let help = Help::new(
-            "Lists or adds jobs.",
-            "POST a number to count the primes below it.",
-        );
-        declaration.endpoint("jobs", help, Self::jobs);
-    }
-
+#[actor]
+impl Primes {
     fn initialize(&mut self, context: &mut Context<'_, Self>) {
         self.driver.start(context);
         self.ask_for_progress(context);
+    }
+
+    /// Lists or adds jobs.
+    ///
+    /// POST a number to count the primes below it.
+    #[endpoint("jobs")]
+    fn jobs(&mut self, request: Request, responder: Responder) {
+        responder.answer(match request.method() {
+            Method::Get | Method::Head => self.list_jobs(),
+            Method::Post => self.add_job(&String::from_utf8_lossy(request.body())),
+            _ => Response::text(405, "Use GET or POST"),
+        });
     }
 }
 

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use daemon::refusal;
 use model::acls::Action;
+use runtime::Context;
 use runtime::http::{Help, Published as Endpoint, Responder, Response};
-use runtime::{Context, Pid};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use zookeeper::health::EnsembleHealth;
 
@@ -57,7 +57,6 @@ runtime::local_message!(CheckZooKeeper = "master.CheckZooKeeper");
 
 pub(crate) fn check(
     master: &mut Master,
-    _: &Pid,
     message: CheckZooKeeper,
     context: &mut Context<'_, Master>,
 ) {

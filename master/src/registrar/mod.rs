@@ -14,10 +14,10 @@ use std::time::Duration;
 
 use ::messages::v1::MasterInfo;
 use master_core::registry::{Operation, Registry};
-use runtime::http::{Help, Request, Responder, Response};
+use runtime::http::{Request, Responder, Response};
 use runtime::metrics::{Gauge, Metrics, Timer as Timing};
 use runtime::units::DurationText;
-use runtime::{Actor, Context, Declaration, Pid};
+use runtime::{Context, Pid, actor};
 use tracing::{error, info};
 
 pub use export::Export;
@@ -86,6 +86,7 @@ impl Figures {
     }
 }
 
+#[actor]
 impl Registrar {
     /// Creates a registrar that stores the registry in `log`.
     pub fn new(log: Arc<dyn Log>, timeouts: Timeouts) -> Self {
@@ -100,6 +101,12 @@ impl Registrar {
         }
     }
 
+    fn initialize(&mut self, context: &Context<'_, Self>) {
+        self.figures = Some(Figures::new(context.metrics()));
+    }
+
+    /// Reads the registry for a new leader.
+    #[on_local]
     fn recover(
         &mut self,
         from: &Pid,
@@ -155,7 +162,9 @@ impl Registrar {
         }
     }
 
-    fn apply(&mut self, _: &Pid, apply: Apply, context: &mut Context<'_, Self>) {
+    /// Changes the registry, durably.
+    #[on_local]
+    fn apply(&mut self, apply: Apply, context: &mut Context<'_, Self>) {
         self.queue.push(apply);
         self.count_queue();
         self.write_waiting(context);
@@ -195,29 +204,14 @@ impl Registrar {
         }
     }
 
-    fn show(&mut self, _: Request, responder: Responder, _: &mut Context<'_, Self>) {
+    /// The registry.
+    ///
+    /// Its JSON, as the leading master knows it.
+    #[endpoint("registry")]
+    fn show(&self, _: Request, responder: Responder) {
         responder.answer(match &self.stage {
             Stage::Ready(registry) => Response::json(&registry.to_proto()),
             _ => Response::text(503, "The registry has not been recovered."),
         });
-    }
-}
-
-impl Actor for Registrar {
-    const KIND: &'static str = "registrar";
-
-    fn declare(declaration: &mut Declaration<Self>) {
-        declaration
-            .on_local("Reads the registry for a new leader.", Self::recover)
-            .on_local("Changes the registry, durably.", Self::apply)
-            .endpoint(
-                "registry",
-                Help::new("The registry.", "Its JSON, as the leading master knows it."),
-                Self::show,
-            );
-    }
-
-    fn initialize(&mut self, context: &mut Context<'_, Self>) {
-        self.figures = Some(Figures::new(context.metrics()));
     }
 }

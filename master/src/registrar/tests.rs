@@ -1,7 +1,7 @@
 //! Tests of the registrar with a log whose operations wait for the test.
 
 use master_core::registry::Ticket;
-use runtime::{LocalMessage, Node, Placement, World};
+use runtime::{Actor, Declaration, LocalMessage, Node, Placement, World};
 use tokio::sync::Semaphore;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 

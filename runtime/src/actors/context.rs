@@ -1,12 +1,11 @@
 //! The context: an actor's only access to the world.
 
+mod awaiting;
 mod state;
 
-use std::future::poll_fn;
 use std::net::IpAddr;
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::panic::resume_unwind;
 use std::sync::Arc;
-use std::task::Poll;
 use std::time::Duration;
 
 use rand::rngs::StdRng;
@@ -15,6 +14,7 @@ use runtime_core::{ActorId, Env, LocalMessage, Message, MessageSender, MessageSe
 use tokio::time::Instant;
 use uuid::Uuid;
 
+pub(crate) use self::awaiting::caught;
 pub(crate) use self::state::{Call, Core};
 use crate::actors::actor::Actor;
 use crate::actors::event::Event;
@@ -359,13 +359,9 @@ impl<'a, A: Actor> Context<'a, A> {
     {
         let key = self.core.next_key();
         // Each `async` block that captures and awaits a future has room for it twice.
-        let mut call = Box::pin(call);
+        let call = Box::pin(call);
         let call = async move {
-            let result = poll_fn(|cx| {
-                let polled = catch_unwind(AssertUnwindSafe(|| call.as_mut().poll(cx)));
-                polled.map_or_else(|panic| Poll::Ready(Err(panic)), |it| it.map(Ok))
-            });
-            let result = result.await;
+            let result = caught(None, call).await;
             let then: Call<A> = Box::new(move |actor, context| {
                 context.core.finish(key);
                 let result = result.unwrap_or_else(|panic| resume_unwind(panic));

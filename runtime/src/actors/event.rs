@@ -4,7 +4,7 @@ use std::any::Any;
 use std::borrow::Cow;
 
 use bytes::Bytes;
-use runtime_core::libprocess::Envelope;
+use runtime_core::libprocess::{Envelope, RequestNumber};
 use runtime_core::{Codec, Message, Pid};
 
 use crate::actors::links::ExitReason;
@@ -47,9 +47,20 @@ impl Event {
         matches!(self, Self::Message(_) | Self::Request(_))
     }
 
-    /// Returns whether an actor that holds its mailbox still handles the event.
-    pub(super) fn passes_hold(&self) -> bool {
-        matches!(self, Self::Answer(..) | Self::Timer(_) | Self::Result(_))
+    /// Returns whether an actor that holds its mailbox still handles the event. Timers before `first_timer` wait.
+    pub(super) fn passes_hold(&self, first_timer: u64) -> bool {
+        match self {
+            Self::Timer(key) => *key >= first_timer,
+            other => matches!(other, Self::Answer(..) | Self::Result(_)),
+        }
+    }
+
+    /// Returns its number, if it is another actor's request.
+    pub(super) fn request(&self) -> Option<RequestNumber> {
+        match self {
+            Self::Message(letter) => letter.envelope.request(),
+            _ => None,
+        }
     }
 
     /// Returns the event's kind, the actor that has caused it, and the size of its encoded body.

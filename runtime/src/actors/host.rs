@@ -1,17 +1,20 @@
 //! The actix actor that hosts one of ours.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::mem::replace;
+use std::ops::Range;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
+use std::thread;
 use std::time::{Duration, Instant};
 
 use actix::dev::channel::channel;
-use actix::{ActorContext as _, Addr, AsyncContext as _};
+use actix::{ActorContext as _, ActorFutureExt as _, Addr, AsyncContext as _};
 use runtime_core::ActorId;
 use runtime_core::libprocess::{Correlation, Envelope};
 use tracing::{debug, trace};
 
 use crate::actors::actor::{Actor, Declaration};
-use crate::actors::context::{Call, Context, Core};
+use crate::actors::context::{Call, Context, Core, caught};
 use crate::actors::event::{Body, Build, Event, Letter, Signal};
 use crate::actors::family::Ownership;
 use crate::actors::handle::Handle;
@@ -32,6 +35,8 @@ const FLUSH_EVENTS: usize = 256;
 const TURN_TIME: Duration = Duration::from_millis(2);
 /// Number of events after which it does so in a simulation, where handlers take no time.
 const TURN_EVENTS: usize = 256;
+/// Number of async handlers after which it does so. They may all end without waiting.
+const TURN_AWAITS: usize = 32;
 /// Time from which a handler counts as slow.
 const SLOW_HANDLER_TIME: Duration = Duration::from_millis(100);
 /// Time from which a slow handler is worth a warning. Shorter delays are usual on a busy machine.
@@ -61,7 +66,7 @@ impl Node {
         placement: Placement,
         ownership: Ownership,
     ) -> Result<Handle<A>, SpawnError> {
-        let (sender, receiver) = channel::<Host<A>>(ACTIX_CAPACITY);
+        let (sender, receiver) = channel::<Shell<A>>(ACTIX_CAPACITY);
         let (declaration, declared) = Declaration::of_actor();
         let owns_thread = placement == Placement::OwnThread && self.platform().has_threads();
         let mailbox = Mailbox::new(
@@ -85,7 +90,7 @@ impl Node {
             if owns_thread {
                 host.lease = Some(ThreadLease::begin());
             }
-            actix::Context::with_receiver(receiver).run(host);
+            actix::Context::with_receiver(receiver).run(Shell(Some(Box::new(host))));
         };
         if owns_thread {
             self.run_on_thread(start);
@@ -96,7 +101,35 @@ impl Node {
     }
 }
 
-/// Hosts actor `A` on actix. A supervised actor keeps its host across restarts.
+/// The actor of actix. It is empty while an async handler has the host.
+struct Shell<A: Actor>(Option<Box<Host<A>>>);
+
+/// The next step of a host.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Next {
+    /// It handles the next event.
+    Event,
+    /// It waits for a signal.
+    Rest,
+    /// It lets the thread's other tasks run.
+    Yield,
+    /// It runs the async work that a handler has left.
+    Await,
+    End,
+}
+
+/// A step whose async work has not ended.
+#[expect(clippy::large_enum_variant, reason = "an actor starts only once")]
+enum Unfinished {
+    Start,
+    Event {
+        waiting: Waiting,
+        started: Instant,
+        mark: Option<Mark>,
+    },
+}
+
+/// Hosts actor `A`. A supervised actor keeps its host across restarts.
 struct Host<A: Actor> {
     /// `None` between a panic and the restart.
     actor: Option<A>,
@@ -106,6 +139,10 @@ struct Host<A: Actor> {
     lease: Option<Arc<ThreadLease>>,
     /// Time in handlers since the actor last let others run.
     turn: Duration,
+    /// Number of async handlers since then.
+    awaits: usize,
+    unfinished: Option<Unfinished>,
+    is_finalized: bool,
     /// Events since the last flush.
     unflushed: usize,
     /// The last traced event since then. Effects of the flush belong to it.
@@ -121,6 +158,9 @@ impl<A: Actor> Host<A> {
         Self {
             lease: None,
             turn: Duration::ZERO,
+            awaits: 0,
+            unfinished: None,
+            is_finalized: false,
             actor: Some(actor),
             core,
             declaration,
@@ -146,7 +186,11 @@ impl<A: Actor> Host<A> {
         if let Some(actor) = &mut self.actor {
             actor.initialize(&mut Context::new(&mut self.core));
         }
-        self.flush();
+        if self.core.awaited.is_empty() {
+            self.flush();
+        } else {
+            self.unfinished = Some(Unfinished::Start);
+        }
         false
     }
 
@@ -168,36 +212,70 @@ impl<A: Actor> Host<A> {
     fn intake(&self) -> Intake {
         match self.actor {
             None => Intake::Nothing,
-            Some(_) if self.core.holds > 0 => Intake::Held,
+            Some(_) if self.core.holds > 0 => Intake::Held(self.core.hold_key),
             Some(_) => Intake::All,
         }
     }
 
     /// Handles events until none is left, or it is the turn of the thread's other tasks.
-    fn take_turn(&mut self, actix: &mut actix::Context<Self>) {
+    fn take_turn(&mut self) -> Next {
         for _ in 0..TURN_EVENTS {
+            if self.awaits >= TURN_AWAITS
+                || (self.turn >= TURN_TIME && self.core.node.platform().has_threads())
+            {
+                break;
+            }
             let started = Instant::now();
             let Some((waiting, event)) = self.core.mailbox.begin(self.intake(), started) else {
                 if self.core.mailbox.is_terminating() {
-                    self.guard(actix, |_| true);
+                    return self.guard(|_| true);
                 }
-                return;
+                return Next::Rest;
             };
-            let handle = |host: &mut Self| {
+            let next = self.guard(|host| {
                 host.handle(event, &waiting, started);
                 false
-            };
-            if self.guard(actix, handle) {
-                return;
-            }
-            if self.turn >= TURN_TIME && self.core.node.platform().has_threads() {
-                break;
+            });
+            if next != Next::Event {
+                return next;
             }
         }
-        self.turn = Duration::ZERO;
+        (self.turn, self.awaits) = (Duration::ZERO, 0);
         self.core.mailbox.signal(Signal::Wake);
-        // actix's own yield wakes its task at once, so tokio would poll no socket or timer.
-        actix.wait(actix::fut::wrap_future(tokio::task::yield_now()));
+        Next::Yield
+    }
+
+    /// Runs the async work that a handler has left, and returns its panic.
+    async fn run_awaited(&mut self) -> thread::Result<()> {
+        let cause = match &self.unfinished {
+            Some(Unfinished::Event { mark, .. }) => *mark,
+            _ => None,
+        };
+        match &mut self.actor {
+            Some(actor) => caught(cause, Box::pin(self.core.run_awaited(actor))).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Completes the step whose async work has ended.
+    fn resume(&mut self, outcome: thread::Result<()>) -> Next {
+        self.awaits += 1;
+        let unfinished = self.unfinished.take();
+        self.guard(|host| {
+            outcome.unwrap_or_else(|panic| resume_unwind(panic));
+            match unfinished {
+                Some(Unfinished::Start) => host.flush(),
+                Some(Unfinished::Event {
+                    waiting,
+                    started,
+                    mark,
+                }) => {
+                    host.conclude(&waiting, started..Instant::now(), mark, None);
+                }
+                None => {}
+            }
+            false
+        })
     }
 
     /// Handles an event. Returns the reason if the actor does not take it.
@@ -255,6 +333,7 @@ impl<A: Actor> Host<A> {
             activity.current = None;
             match reason {
                 Reason::Undecodable(_) => activity.undecodable += 1,
+                Reason::GivenUp => {}
                 _ => activity.unknown += 1,
             }
         });
@@ -291,29 +370,34 @@ impl<A: Actor> Host<A> {
         }
     }
 
-    /// Runs `work`, which returns whether the actor is terminated. Ends the actor if it is, has stopped, or panics, and
-    /// returns true then.
-    fn guard(
-        &mut self,
-        actix: &mut actix::Context<Self>,
-        work: impl FnOnce(&mut Self) -> bool,
-    ) -> bool {
+    /// Runs `work`, which returns whether the actor is terminated. Ends the actor if it is, has stopped, or panics.
+    fn guard(&mut self, work: impl FnOnce(&mut Self) -> bool) -> Next {
         let run = AssertUnwindSafe(|| {
-            let ends = work(self) || self.core.stops();
-            if ends && let Some(actor) = &mut self.actor {
+            let ends = work(self) || self.core.stops() || self.is_finalized;
+            if ends
+                && self.core.awaited.is_empty()
+                && !replace(&mut self.is_finalized, true)
+                && let Some(actor) = &mut self.actor
+            {
                 actor.finalize(&mut Context::new(&mut self.core));
             }
-            ends
+            if !self.core.awaited.is_empty() {
+                Next::Await
+            } else if ends {
+                Next::End
+            } else {
+                Next::Event
+            }
         });
-        let ends = mark::within(None, || catch_unwind(run)).unwrap_or_else(|panic| {
+        mark::within(None, || catch_unwind(run)).unwrap_or_else(|panic| {
             self.reason = ExitReason::of_panic(&*panic);
             error!(actor = %self.core.mailbox.pid.id, "an actor {}", self.reason);
-            !self.await_restart()
-        });
-        if ends {
-            actix.stop();
-        }
-        ends
+            if self.await_restart() {
+                Next::Event
+            } else {
+                Next::End
+            }
+        })
     }
 
     /// Ends an actor that has panicked, and keeps its messages for the next one. Returns false if none will come.
@@ -345,10 +429,19 @@ impl<A: Actor> Host<A> {
     /// Drops the actor, and then tells everybody who awaits its end.
     fn end_actor(&mut self) {
         let actor = self.actor.take();
+        let had_actor = actor.is_some();
         // A panic of its `drop` has been printed, and the others must still be told.
         let _ = catch_unwind(AssertUnwindSafe(|| drop(actor)));
         let Core { node, mailbox, .. } = &self.core;
         node.forget(mailbox);
+        // The runtime's own helpers have such names. A mailbox without an actor had one only before its last panic.
+        if had_actor && !mailbox.pid.id.as_str().starts_with("__") {
+            (node.inner.exits).note(
+                node.platform().wall_time(),
+                mailbox.pid.id.as_str(),
+                &self.reason,
+            );
+        }
         let (links, unhandled) = mailbox.close(&self.reason);
         for (waiting, _) in &unhandled {
             node.dropped_at_end(mailbox.pid.id.as_str(), waiting);
@@ -357,7 +450,7 @@ impl<A: Actor> Host<A> {
     }
 
     /// Handles an event, and keeps the records of introspection.
-    fn handle(&mut self, event: Event, waiting: &Waiting, started: Instant) {
+    fn handle(&mut self, event: Option<Event>, waiting: &Waiting, started: Instant) {
         let actor = &self.core.mailbox.pid;
         trace!(
             from = waiting.from.as_ref().map(display),
@@ -367,10 +460,36 @@ impl<A: Actor> Host<A> {
         );
         let traced = waiting.mark.zip(self.core.node.inner.recorder.as_ref());
         let here = traced.map(|(cause, recorder)| recorder.below(cause));
+        self.core.event_key = self.core.next_key();
         // The handler may move the event into a trace.
-        let (refused, here) =
-            mark::within(here, || (self.dispatch(event, waiting), mark::current()));
+        let (refused, mark) = mark::within(here, || {
+            let refused =
+                event.map_or(Some(Reason::GivenUp), |event| self.dispatch(event, waiting));
+            (refused, mark::current())
+        });
         let ended = Instant::now();
+        self.check_time(waiting.kind, &waiting.name, started, ended);
+        if self.core.awaited.is_empty() {
+            self.conclude(waiting, started..ended, mark, refused);
+        } else {
+            let waiting = waiting.clone();
+            self.unfinished = Some(Unfinished::Event {
+                waiting,
+                started,
+                mark,
+            });
+        }
+    }
+
+    /// Records an event that was handled during `time`, and flushes the actor if that is due.
+    fn conclude(
+        &mut self,
+        waiting: &Waiting,
+        time: Range<Instant>,
+        here: Option<Mark>,
+        refused: Option<Reason>,
+    ) {
+        let ended = time.end;
         self.core.peer = None;
         self.core.request = None;
         let notes = self.core.notes.take();
@@ -380,7 +499,7 @@ impl<A: Actor> Host<A> {
             let handling = Handling {
                 actor: &self.core.mailbox.pid,
                 event: waiting,
-                time: started..ended,
+                time,
                 refused: refused.as_ref(),
                 notes: notes.map(|notes| *notes).unwrap_or_default(),
             };
@@ -390,7 +509,6 @@ impl<A: Actor> Host<A> {
         if let Some(reason) = refused {
             self.refuse(waiting, reason);
         }
-        self.check_time(waiting.kind, &waiting.name, started, ended);
         self.unflushed += 1;
         let is_flush_due = self.unflushed == FLUSH_EVENTS || self.core.holds > 0;
         if self.core.mailbox.end(ended, is_flush_due) {
@@ -407,13 +525,40 @@ fn is_worth_a_warning(took: Duration, since_last: Option<Duration>) -> bool {
     took >= WARNING_TIME && since_last.is_none_or(|since| since >= WARNING_INTERVAL)
 }
 
-impl<A: Actor> Unpin for Host<A> {}
+impl<A: Actor> Shell<A> {
+    /// Carries out a host's steps, from this one on, until it has to wait.
+    fn go_on(&mut self, mut next: Next, actix: &mut actix::Context<Self>) {
+        if let (Next::Event, Some(host)) = (next, &mut self.0) {
+            next = host.take_turn();
+        }
+        match next {
+            Next::Event | Next::Rest => {}
+            // actix's own yield wakes its task at once, so tokio would poll no socket or timer.
+            Next::Yield => actix.wait(actix::fut::wrap_future(tokio::task::yield_now())),
+            Next::Await => {
+                let Some(mut host) = self.0.take() else {
+                    return;
+                };
+                let work = actix::fut::wrap_future(async move { (host.run_awaited().await, host) });
+                actix.wait(work.map(|(outcome, host), shell: &mut Self, actix| {
+                    let next = shell.0.insert(host).resume(outcome);
+                    shell.go_on(next, actix);
+                }));
+            }
+            Next::End => actix.stop(),
+        }
+    }
+}
 
-impl<A: Actor> actix::Actor for Host<A> {
+impl<A: Actor> actix::Actor for Shell<A> {
     type Context = actix::Context<Self>;
 
     fn started(&mut self, actix: &mut Self::Context) {
-        self.guard(actix, Self::initialize);
+        let next = self.0.as_mut().map(|host| host.guard(Host::initialize));
+        // A signal announces the events that wait already.
+        if let Some(next) = next.filter(|next| *next != Next::Event) {
+            self.go_on(next, actix);
+        }
     }
 }
 
@@ -427,16 +572,15 @@ impl<A: Actor> Drop for Host<A> {
     }
 }
 
-impl<A: Actor> actix::Handler<Signal> for Host<A> {
+impl<A: Actor> actix::Handler<Signal> for Shell<A> {
     type Result = ();
 
     fn handle(&mut self, signal: Signal, actix: &mut Self::Context) {
-        if let Signal::Restart(decision) = signal
-            && self.guard(actix, |host| host.restart(decision))
-        {
-            return;
-        }
-        self.take_turn(actix);
+        let next = match (signal, &mut self.0) {
+            (Signal::Restart(decision), Some(host)) => host.guard(|host| host.restart(decision)),
+            _ => Next::Event,
+        };
+        self.go_on(next, actix);
     }
 }
 

@@ -2,12 +2,13 @@
 
 use std::any::Any;
 use std::borrow::Cow;
-use std::collections::VecDeque;
+use std::collections::{HashSet, VecDeque};
 use std::mem::{replace, take};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use actix::Recipient;
+use runtime_core::libprocess::RequestNumber;
 use runtime_core::{ActorId, Pid};
 use tokio::sync::SetOnce;
 
@@ -29,8 +30,8 @@ const EVENT_BYTES: usize = 400;
 #[derive(Clone, Copy)]
 pub(super) enum Intake {
     All,
-    /// Those that [pass a hold](Event::passes_hold).
-    Held,
+    /// Those that [pass a hold](Event::passes_hold), with the key of its first timer.
+    Held(u64),
     /// None, between a panic and the restart.
     Nothing,
 }
@@ -92,6 +93,8 @@ struct State {
     waiting: VecDeque<(Waiting, Event)>,
     /// Number of events at the front that are known not to pass a hold, so that each is checked only once.
     held: usize,
+    /// The requests whose askers have given up. Some may not wait any more.
+    given_up: HashSet<RequestNumber>,
     /// Bytes of encoded messages that wait.
     bytes: usize,
     /// The largest number of events that ever waited.
@@ -155,6 +158,20 @@ impl Mailbox {
         None
     }
 
+    /// Lets the actor skip a request, if that still waits.
+    pub(crate) fn give_up(&self, request: RequestNumber) {
+        let mut state = lock(&self.state);
+        // Numbers of requests that were handled already must not pile up in a mailbox that never empties.
+        if state.given_up.len() > 2 * state.waiting.len() {
+            let State {
+                waiting, given_up, ..
+            } = &mut *state;
+            let numbers = waiting.iter().filter_map(|(_, event)| event.request());
+            *given_up = numbers.filter(|number| given_up.contains(number)).collect();
+        }
+        state.given_up.insert(request);
+    }
+
     /// Sends a signal to the actor's host.
     pub(crate) fn signal(&self, signal: Signal) {
         if let Some(recipient) = &*lock(&self.recipient) {
@@ -202,6 +219,7 @@ impl Mailbox {
         (next.waiting, state.waiting) = waiting.partition(|(_, event)| event.outlives_restart());
         next.bytes = next.waiting.iter().map(|(waiting, _)| waiting.bytes).sum();
         next.deepest = state.deepest;
+        next.given_up = take(&mut state.given_up);
         state.is_closed = true;
         next.links = state.links.take_requests();
         drop(next);
@@ -220,15 +238,20 @@ impl Mailbox {
     }
 
     /// Removes the next event that the actor takes, and notes that it is being handled. After `None`, the next push wakes
-    /// the host.
-    pub(super) fn begin(&self, intake: Intake, now: Instant) -> Option<(Waiting, Event)> {
+    /// the host. The event itself is `None` if it was a request whose asker has given up.
+    pub(super) fn begin(&self, intake: Intake, now: Instant) -> Option<(Waiting, Option<Event>)> {
         let mut state = lock(&self.state);
         let next = state.remove_next(intake);
         state.is_awake = next.is_some();
         let (waiting, event) = next?;
         state.bytes -= waiting.bytes;
         state.activity.begin(&waiting, &self.pid, now);
-        Some((waiting, event))
+        let is_given_up = !state.given_up.is_empty()
+            && event
+                .request()
+                .is_some_and(|number| state.given_up.remove(&number));
+        drop(state);
+        Some((waiting, (!is_given_up).then_some(event)))
     }
 
     pub(super) fn is_terminating(&self) -> bool {
@@ -349,10 +372,10 @@ impl State {
                 self.held = self.held.saturating_sub(1);
                 self.waiting.pop_front()
             }
-            Intake::Held => {
+            Intake::Held(first_timer) => {
                 let unchecked = self.waiting.range(self.held..);
                 self.held += unchecked
-                    .take_while(|(_, event)| !event.passes_hold())
+                    .take_while(|(_, event)| !event.passes_hold(first_timer))
                     .count();
                 self.waiting.remove(self.held)
             }

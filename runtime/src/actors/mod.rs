@@ -1,6 +1,7 @@
 //! Actors, their mailboxes and links, and the node that they live on. With `remote`, this is the runtime's core.
 
 // Rustdoc lists the methods of `Node` in the order of their modules, so those for authors come first.
+pub(crate) mod client;
 pub(crate) mod host;
 pub(crate) mod request;
 pub(crate) mod supervisor;

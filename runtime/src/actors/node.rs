@@ -28,6 +28,7 @@ use crate::actors::links::{ExitReason, LinkScope, Linker};
 use crate::actors::mailbox::{Mailbox, Queued};
 use crate::actors::open_requests::OpenRequests;
 use crate::actors::records::Drops;
+use crate::actors::records::exits::{Exit, Exits};
 use crate::machine::limits::Limits;
 use crate::machine::metrics::registry::Registry;
 use crate::machine::metrics::{Counter, Metrics};
@@ -81,6 +82,7 @@ pub(super) struct Inner {
     peers: Arc<Peers>,
     bodies: Arc<Bodies>,
     drops: Arc<Drops>,
+    pub(super) exits: Exits,
     pub(super) requests: Arc<OpenRequests>,
     filter: Option<Arc<dyn MessageFilter>>,
     pub(super) marker: Marker,
@@ -140,6 +142,7 @@ impl Node {
             actors: RwLock::default(),
             last_ids: Mutex::default(),
             requests: Arc::default(),
+            exits: Exits::default(),
             shutdown: Shutdown::default(),
             peers: Peers::new(
                 address,
@@ -239,6 +242,11 @@ impl Node {
     #[doc(hidden)]
     pub fn drops(&self) -> &Drops {
         &self.inner.drops
+    }
+
+    /// Returns the latest ends of actors.
+    pub(crate) fn exits(&self) -> Vec<Exit> {
+        self.inner.exits.list()
     }
 
     /// Returns the account of the memory that requests take.

@@ -34,7 +34,7 @@ impl OpenRequest {
         self.fail(AskError::Exited(self.receiver.clone(), reason));
     }
 
-    fn end(&self) -> Option<Tell> {
+    pub(super) fn end(&self) -> Option<Tell> {
         lock(&self.tell).take()
     }
 }
@@ -83,7 +83,7 @@ impl OpenRequests {
 /// Keeps a request open until it is dropped.
 pub(super) struct RequestGuard {
     all: Arc<OpenRequests>,
-    number: RequestNumber,
+    pub(super) number: RequestNumber,
     pub(super) request: Arc<OpenRequest>,
 }
 

@@ -2,6 +2,7 @@
 
 pub(crate) mod activity;
 pub(crate) mod drops;
+pub(crate) mod exits;
 pub(crate) mod flows;
 pub(crate) mod waiting;
 

@@ -37,6 +37,17 @@ impl<T> Reply<T> {
         self.sent.send_replace(());
     }
 
+    /// Returns a reply whose response is converted before it is sent.
+    #[doc(hidden)]
+    pub fn map<U: 'static>(self, convert: fn(U) -> T) -> Reply<U>
+    where
+        T: 'static,
+    {
+        let Self { respond, sent } = self;
+        let respond = Box::new(move |response| respond(convert(response)));
+        Reply { respond, sent }
+    }
+
     /// Waits until the reply is sent or dropped. Returns whether it was sent.
     fn settled(&self) -> impl Future<Output = bool> + use<T> {
         let mut sent = self.sent.subscribe();
@@ -68,6 +79,38 @@ impl<A: Actor> Declaration<A> {
         self.on_asked(help, move |actor, from, request: R, context| {
             let response = handler(actor, from, request, context);
             context.post(context.reply_envelope(from), response);
+        })
+    }
+
+    /// Like [`on_request`](Self::on_request), for an `async` method.
+    #[doc(hidden)]
+    pub fn on_request_async<R: Request>(
+        &mut self,
+        help: &'static str,
+        handler: impl AsyncFn(&mut A, &Pid, R, &mut Context<'_, A>) -> R::Response
+        + Copy
+        + Send
+        + Sync
+        + 'static,
+    ) -> &mut Self {
+        self.serve_request::<R>(help, move |_, from, request, respond, context| {
+            let from = from.clone();
+            context.then_await(
+                R::NAME,
+                async move |actor: &mut A, context: &mut Context<'_, A>| {
+                    respond(handler(actor, &from, request, context).await);
+                },
+            );
+        });
+        self.on_asked(help, move |_, from, request: R, context| {
+            let envelope = context.reply_envelope(from);
+            context.then_await(
+                R::NAME,
+                async move |actor: &mut A, context: &mut Context<'_, A>| {
+                    let response = handler(actor, &envelope.to, request, context).await;
+                    context.post(envelope, response);
+                },
+            );
         })
     }
 
@@ -125,11 +168,14 @@ impl<A: Actor> Declaration<A> {
 }
 
 impl<A: Actor> Context<'_, A> {
-    /// Lets messages, HTTP requests, ends of links and calls through handles wait in the mailbox until `reply` is sent
-    /// or dropped. The actor still handles its timers, and the results of [`run`](Self::run) and [`ask`](Self::ask).
+    /// Lets messages, HTTP requests, ends of links, calls through handles and the timers of earlier events wait until `reply`
+    /// is sent or dropped. The actor still handles the results of [`run`](Self::run) and [`ask`](Self::ask).
     ///
-    /// No other request then sees a change that is half done. A request to the actor itself would time out.
+    /// An `async` method lets those wait, too.
     pub fn hold_mailbox<T: 'static>(&mut self, reply: &Reply<T>) {
+        if self.core.holds == 0 {
+            self.core.hold_key = self.core.event_key;
+        }
         self.core.holds += 1;
         self.run(reply.settled(), |_, _, context| context.core.holds -= 1);
     }
@@ -155,7 +201,7 @@ impl<A: Actor> Context<'_, A> {
         // The notice of a dropped reply is an event, so that a panic which drops it reports its own reason instead.
         // It belongs to no trace, whose critical path it would otherwise take.
         mark::within(None, || {
-            self.start_call(R::NAME, false, reply.settled(), |_, is_sent, context| {
+            self.start_call(R::NAME, true, reply.settled(), |_, is_sent, context| {
                 context.core.note_answer(&envelope);
                 if !is_sent && envelope.response().is_some() {
                     context.post(envelope, NoResponse(None));

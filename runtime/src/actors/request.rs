@@ -64,7 +64,20 @@ pub enum AskError {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct NoResponse(pub(crate) Option<ExitReason>);
 
-runtime_core::message!(NoResponse = "runtime.NoResponse");
+/// Tells a node that the asker no longer waits for the request with the same envelope.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct GiveUp;
+
+runtime_core::message!(NoResponse = "runtime.NoResponse", GiveUp = "runtime.GiveUp");
+
+/// Gives a request up when the future that awaits it is dropped.
+struct Awaiting<'a>(&'a Node, RequestGuard);
+
+impl Drop for Awaiting<'_> {
+    fn drop(&mut self) {
+        self.0.give_up(&self.1);
+    }
+}
 
 impl<A: Actor> Context<'_, A> {
     /// Sends a request at most once, and calls `then` with its response or an error, within `timeout`. The
@@ -117,8 +130,10 @@ impl<A: Actor> Context<'_, A> {
             .node()
             .send_request(number, self.me(), to, request, Box::new(tell));
         let deadline = Instant::now() + timeout.min(MAX_DELAY);
+        let node = self.node().clone();
         let timer = async move {
             sleep_until(deadline).await;
+            node.give_up(&guard);
             drop(guard);
             Event::Answer(key, Err(AskError::TimedOut(timeout)))
         };
@@ -145,7 +160,8 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// If no response comes within `timeout`, or none can come.
+    /// If no response comes within `timeout`, or none can come. After the timeout, or if the future is dropped, the
+    /// receiver skips the request unless it has begun.
     pub async fn ask<R: Request>(
         &self,
         to: &Pid,
@@ -163,7 +179,10 @@ impl Node {
         // The caller may have stopped waiting.
         let tell = Box::new(|answer| _ = sender.send(answer));
         let number = RequestNumber(self.uuid());
-        let _guard = self.send_request(number, &self.pid(CALLER), to, request, tell);
+        let _open = Awaiting(
+            self,
+            self.send_request(number, &self.pid(CALLER), to, request, tell),
+        );
         let answer = timeout_at(deadline, answer).await.map_err(timed_out)?;
         self.read_answer(answer.unwrap_or(Err(AskError::TimedOut(timeout))))
     }
@@ -194,6 +213,24 @@ impl Node {
             guard.request.fail_by_exit(ExitReason::ConnectionLost);
         }
         guard
+    }
+
+    /// Ends a request that is still open, and tells its receiver not to begin it.
+    fn give_up(&self, guard: &RequestGuard) {
+        let to = &guard.request.receiver;
+        if guard.request.end().is_none() {
+            return;
+        }
+        if to.address != self.address() {
+            let envelope = Envelope {
+                from: self.pid(guard.request.asker.clone()),
+                to: to.clone(),
+                correlation: Correlation::Request(guard.number),
+            };
+            self.peers().send_notice(&envelope, &GiveUp);
+        } else if let Some(mailbox) = self.find(to.id.as_str()) {
+            mailbox.give_up(guard.number);
+        }
     }
 
     /// Decodes a response. The responder is told if it can't be read.

@@ -17,6 +17,7 @@ use crate::actors::family::{Family, Ownership};
 use crate::actors::handle::Handle;
 use crate::actors::links::ExitReason;
 use crate::actors::node::{Node, Placement, SpawnError};
+use crate::actors::records::Kind;
 use crate::machine::log::{error, warn};
 use crate::machine::sync::lock;
 
@@ -27,7 +28,7 @@ pub struct Restarts {
     pub first_delay: Duration,
     /// Maximum delay. 30 seconds by default.
     pub max_delay: Duration,
-    /// Number of restarts in a row after which the supervisor gives up. 10 by default.
+    /// Number of restarts in a row after which the supervisor gives up. 10 by default. A handled message ends the row.
     pub limit: u32,
     /// Time for which the actor must run until its restarts are forgotten. A minute by default.
     pub forget_after: Duration,
@@ -271,6 +272,15 @@ impl<A: Actor> Supervisor<A> {
             }
             return;
         };
+        // The message that has caused the panic does not count as handled.
+        let is_asked = |(kind, _): &(Kind, _)| matches!(kind, Kind::Message | Kind::Http);
+        if self
+            .child
+            .mailbox
+            .activity(|activity| activity.handled.keys().any(is_asked))
+        {
+            self.count = 0;
+        }
         self.child = Handle::new(successor);
         self.watch(context);
         self.cancel_recovery(context);

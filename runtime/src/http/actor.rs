@@ -56,6 +56,9 @@ impl<A: Actor> Declaration<A> {
     ) {
         let help = Help::new(help, "POST the request as JSON. The response is JSON.");
         self.add_endpoint(R::NAME, help, move |actor, http, responder, context| {
+            if responder.is_abandoned() {
+                return;
+            }
             let request = match read_json::<R>(&http, context) {
                 Ok(request) => request,
                 Err(refusal) => return responder.answer(refusal),
@@ -78,9 +81,12 @@ fn read_json<M: Message>(http: &Request, context: &Context<'_, impl Actor>) -> R
         let text = "This node takes messages only from nodes with a certificate.\n";
         return Err(Response::text(403, text));
     }
-    // That is the JSON of a struct without fields.
-    let body = Some(&http.body()[..]).filter(|it| !it.is_empty());
-    M::decode(Codec::Json, body.unwrap_or(b"null"))
+    let decoded = match &http.body()[..] {
+        // These are the JSON of a unit struct, and of a struct without fields.
+        [] => M::decode(Codec::Json, b"null").or_else(|_| M::decode(Codec::Json, b"{}")),
+        body => M::decode(Codec::Json, body),
+    };
+    decoded
         .map_err(|error| Response::text(400, format!("This is no {} in JSON: {error}\n", M::NAME)))
 }
 

@@ -191,6 +191,11 @@ pub struct Responder {
 }
 
 impl Responder {
+    /// Returns whether the client has closed its connection.
+    pub(super) fn is_abandoned(&self) -> bool {
+        self.answer.is_closed()
+    }
+
     pub(crate) fn new(
         client: Option<SocketAddr>,
         streams: &Arc<Streams>,

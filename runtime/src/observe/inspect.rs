@@ -8,6 +8,7 @@ use runtime_core::Pid;
 use serde::{Deserialize, Serialize};
 
 pub use crate::actors::records::drops::Dropped;
+pub use crate::actors::records::exits::Exit;
 #[cfg(feature = "http")]
 pub use crate::observe::trace::guide::TracePart;
 #[cfg(feature = "http")]
@@ -34,6 +35,9 @@ pub struct NodeView {
     pub peer_count: usize,
     /// Messages that were not handled, the latest first.
     pub dropped: Vec<Dropped>,
+    /// The latest ends of actors, the latest first.
+    #[serde(default)]
+    pub exits: Vec<Exit>,
 }
 
 /// An actor and its work.

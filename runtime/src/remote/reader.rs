@@ -23,6 +23,7 @@ use super::state::{End, Peer};
 use super::{Origin, Peers};
 use crate::actors::node::Node;
 use crate::actors::records::Reason;
+use crate::actors::request::GiveUp;
 use crate::machine::log::warn;
 use crate::machine::sync::lock;
 use crate::remote::incoming::{BAD_SENDER, READ_BYTES, deliver_from, sender};
@@ -196,7 +197,7 @@ impl<'a> Reader<'a> {
             node.mailbox_of_refusal(&message)
         } else {
             let envelope = Envelope::read(from, node.pid(message.to.clone())).asked_by(asker);
-            if let Some(number) = envelope.request() {
+            if let Some(number) = envelope.request().filter(|_| message.name != GiveUp::NAME) {
                 lock(&peers.table).add_request(number, envelope.from.address, peer);
             }
             self.has_delivered = true;

@@ -158,6 +158,22 @@ impl Peers {
         peer.wake_writer.notify_one();
     }
 
+    /// Queues a notice about an earlier message, if that one's route still exists and has room. Its loss is no gap.
+    pub(crate) fn send_notice(&self, envelope: &Envelope, notice: &impl Message) {
+        if let Some(route) = self.existing_route(envelope.to.address) {
+            let state = &mut *lock(&route.state);
+            if !self.is_beyond_limit(state, 0) {
+                self.push_own(
+                    &route,
+                    state,
+                    &envelope.written_sender(),
+                    &envelope.to.id,
+                    notice,
+                );
+            }
+        }
+    }
+
     /// Returns whether a queue exceeds its limit by more than `margin`.
     fn is_beyond_limit(&self, state: &State, margin: usize) -> bool {
         let limit = match self.totals.waiting.load(Ordering::Relaxed) {

@@ -14,6 +14,7 @@ mod known_failures;
 mod layers;
 mod links;
 mod looking;
+mod methods;
 mod order;
 mod owners;
 mod page;

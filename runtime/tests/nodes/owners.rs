@@ -278,10 +278,11 @@ async fn requests_wait_for_the_restart_and_those_that_were_begun_fail() {
             "worker has panicked: as ordered"
         );
 
-        // The supervisor gives up, so the request behind the panic fails, too.
-        let outcomes = tokio::join!(biased; ask(Order::Panic), ask(Order::Count(0)));
-        assert_eq!(outcomes.0, failure());
-        assert!(matches!(outcomes.1, Err(AskError::Exited(..))));
+        // The supervisor gives up after two panics in a row, so the request behind them fails, too.
+        let outcomes =
+            tokio::join!(biased; ask(Order::Panic), ask(Order::Panic), ask(Order::Count(0)));
+        assert_eq!((outcomes.0, outcomes.1), (failure(), failure()));
+        assert!(matches!(outcomes.2, Err(AskError::Exited(..))));
     }
 }
 

@@ -1,5 +1,7 @@
 //! Tests of `runtime::simulation`, with a store that has a primary and a replica. The manual quotes the first.
 
+#![expect(unreachable_pub, reason = "a public method is a request")]
+
 use std::cell::Cell;
 use std::panic::catch_unwind;
 use std::sync::Arc;
@@ -7,21 +9,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use runtime::simulation::simulate;
-use runtime::{Actor, Context, Declaration, Node, Pid, Placement, Request};
-use serde::{Deserialize, Serialize};
+use runtime::{Context, Node, Pid, Placement, actor};
 use tokio::time::sleep;
 
 const TIMEOUT: Duration = Duration::from_secs(2);
-
-/// Raises the stored number to at least this one. The response is the stored number.
-#[derive(Serialize, Deserialize)]
-struct Raise(u64);
-
-runtime::message!(Raise = "test.Raise");
-
-impl Request for Raise {
-    type Response = u64;
-}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Bug {
@@ -39,24 +30,22 @@ struct Store {
     replica: Option<Pid>,
 }
 
-impl Actor for Store {
-    const KIND: &'static str = "store";
-
-    fn declare(declaration: &mut Declaration<Self>) {
-        declaration.on_request_later("Stores.", |store, _, Raise(number), reply, context| {
-            let stored = store.disk.fetch_max(number, Ordering::SeqCst).max(number);
-            let Some(replica) = &store.replica else {
-                return reply.send(stored);
-            };
-            context.ask(replica, Raise(number), TIMEOUT / 2, move |_, copied, _| {
-                if copied.is_ok() || BUG.get() == Some(Bug::ConfirmsWithoutCopy) {
-                    reply.send(stored);
-                }
-            });
-        });
+#[actor]
+impl Store {
+    /// Raises the stored number to at least this one. Returns the stored number, or `None` if the replica may lack it.
+    pub async fn raise(&mut self, number: u64, context: &mut Context<'_, Self>) -> Option<u64> {
+        let stored = self.disk.fetch_max(number, Ordering::SeqCst).max(number);
+        let Some(replica) = &self.replica else {
+            return Some(stored);
+        };
+        let replica = context
+            .node()
+            .client_with_timeout::<Self>(replica, TIMEOUT / 2);
+        let is_copied = replica.raise(number).await.is_ok();
+        (is_copied || BUG.get() == Some(Bug::ConfirmsWithoutCopy)).then_some(stored)
     }
 
-    fn initialize(&mut self, _: &mut Context<'_, Self>) {
+    fn initialize(&mut self) {
         if BUG.get() == Some(Bug::HasNoDisk) {
             self.disk.store(0, Ordering::SeqCst);
         }
@@ -77,12 +66,14 @@ fn the_replica_has_each_confirmed_write() {
         hosts.add("one", store(Some(replica.clone())));
         hosts.add("two", store(None));
         hosts.partitions(2).crashes(2);
-        hosts.run(async move |client, faults| {
+        hosts.run(async move |node, faults| {
+            let client = |pid| node.client_with_timeout::<Store>(pid, TIMEOUT);
             let mut confirmed = 0;
             while !faults.have_ended() {
-                let write = client.ask(&primary, Raise(confirmed + 1), TIMEOUT).await;
-                confirmed += u64::from(write.is_ok());
-                if let Ok(copy) = client.ask(&replica, Raise(0), TIMEOUT).await {
+                if let Ok(Some(stored)) = client(&primary).raise(confirmed + 1).await {
+                    confirmed = stored;
+                }
+                if let Ok(Some(copy)) = client(&replica).raise(0).await {
                     assert!(copy >= confirmed, "a write is lost");
                 }
                 sleep(Duration::from_secs(1)).await;
@@ -119,15 +110,16 @@ fn a_partition_parts_the_hosts_until_it_ends_and_spares_the_client() {
         let [primary, replica] = ["one", "two"].map(|host| hosts.pid("store", host));
         hosts.add("one", store(Some(replica.clone())));
         hosts.add("two", store(None));
-        hosts.partitions(6).run(async move |client, faults| {
+        hosts.partitions(6).run(async move |node, faults| {
+            let client = |pid| node.client_with_timeout::<Store>(pid, TIMEOUT);
             let mut has_failed = false;
             while !faults.have_ended() {
-                has_failed |= client.ask(&primary, Raise(1), TIMEOUT).await.is_err();
-                client.ask(&replica, Raise(1), TIMEOUT).await.unwrap();
+                has_failed |= client(&primary).raise(1).await == Ok(None);
+                client(&replica).raise(1).await.unwrap();
             }
             assert!(has_failed);
             sleep(Duration::from_secs(60)).await;
-            assert_eq!(client.ask(&primary, Raise(2), TIMEOUT).await, Ok(2));
+            assert_eq!(client(&primary).raise(2).await, Ok(Some(2)));
         });
     });
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use clap::Args;
 use client::cluster::Cluster;
 use runtime::inspect::{
-    ActorView, EventView, FlowView, NodeView, Party, PeerView, WaitKind, WaitView,
+    ActorView, EventView, Exit, FlowView, NodeView, Party, PeerView, WaitKind, WaitView,
 };
 
 use super::node_client::NodeClient;
@@ -156,6 +156,15 @@ impl<'a> Samples<'a> {
         let peers: Vec<_> = now.peers.iter().map(peer_row).collect();
         let titles = ["PEER", "STATE", "SENT", "WAITING", "DROPPED"];
         text += &section(titles, &peers, MAX_ROWS, now.peer_count);
+        let exit_row = |exit: &Exit| {
+            [
+                exit.actor.clone(),
+                time((now.now_ms - exit.at_ms).max(0.0)),
+                exit.reason.clone(),
+            ]
+        };
+        let exits: Vec<_> = now.exits.iter().map(exit_row).collect();
+        text += &section(["ENDED ACTOR", "AGO", "END"], &exits, MAX_ROWS, exits.len());
         let dropped = now.dropped.iter().map(|it| {
             let (from, count) = (it.from.to_string(), it.count.to_string());
             [
@@ -279,6 +288,23 @@ fn names(flow: &FlowView) -> String {
         names.push("…");
     }
     names.join(", ")
+}
+
+/// Returns an actor that has been handling a message of this name, or has owed its response, for at least `age`.
+pub(super) fn working_on(node: &NodeView, message: &str, age: Duration) -> Option<String> {
+    let is_it = |name: &str, ms: f64| name == message && ms >= age.as_secs_f64() * 1e3;
+    let works = |actor: &&ActorView| {
+        let mut work = actor
+            .waits
+            .iter()
+            .filter(|wait| wait.kind == WaitKind::Work);
+        actor
+            .handling
+            .as_ref()
+            .is_some_and(|(name, ms)| is_it(name, *ms))
+            || work.any(|wait| is_it(&wait.name, wait.ms))
+    };
+    node.actors.iter().find(works).map(|actor| actor.id.clone())
 }
 
 /// Says what an actor does, or else the work that it waits for.

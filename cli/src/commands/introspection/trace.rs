@@ -61,7 +61,7 @@ pub(crate) struct Trace {
     /// Wait for the launch of this service, job or instance, or of a task whose ID contains this text.
     #[arg(long, value_name = "TEXT", conflicts_with = "command")]
     task: Option<String>,
-    /// Instead of a launch, follow the next message or request with this name, such as bank.Deposit, across your own nodes.
+    /// Instead of a launch, follow the next message or request with this name, such as bank.deposit, across your own nodes.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["command", "task"], requires = "node")]
     message: Option<String>,
     /// The node that sends or receives that message: its HOST:PORT, or a framework in Rust.
@@ -185,8 +185,9 @@ impl Trace {
             "Waiting for the next {message} at {}",
             node.address
         );
+        let mut holder = None;
         let followed = tokio::select! {
-            result = search.follow_until_quiet(&node) => result,
+            result = search.follow_until_quiet(&node, message, &mut holder) => result,
             () = sleep(self.timeout) => Ok(()),
             _ = interrupt.recv() => Ok(()),
         };
@@ -201,7 +202,10 @@ impl Trace {
             row.actor = format!("{}@{}", row.actor, row.node);
         }
         print_text(&(waterfall::format(&waterfall, true) + &dead_end(&waterfall)))?;
-        saved
+        match holder {
+            Some(actor) => Err(format!("{actor} has not finished {message} yet").into()),
+            None => saved,
+        }
     }
 
     /// Starts `mesos run`, which names its task after `name`.
@@ -303,19 +307,33 @@ impl Search {
         }
     }
 
-    /// Reads the trace until it has stopped growing. Nobody marks the end of what a message causes.
-    async fn follow_until_quiet(&mut self, node: &NodeClient) -> Result<(), Box<dyn Error>> {
-        let mut rows = 0;
-        let mut grown = Instant::now();
+    /// Reads the trace until it has stopped growing, since nobody marks the end of what a message causes. It waits longer
+    /// while an actor still works on the message, and names that actor in `holder`.
+    async fn follow_until_quiet(
+        &mut self,
+        node: &NodeClient,
+        message: &str,
+        holder: &mut Option<String>,
+    ) -> Result<(), Box<dyn Error>> {
+        let (mut rows, mut grown, mut began) = (0, Instant::now(), None);
         loop {
             match self.update(node).await? {
                 Some(waterfall) if waterfall.rows.len() > rows => {
                     rows = waterfall.rows.len();
-                    grown = Instant::now();
+                    (grown, *holder) = (Instant::now(), None);
+                    began.get_or_insert(grown);
                 }
                 Some(waterfall) if grown.elapsed() >= QUIET_TIME => {
-                    waterfall.is_complete = true;
-                    return Ok(());
+                    let age = began.unwrap_or(grown).elapsed();
+                    let had_holder = holder.is_some();
+                    *holder = actors::working_on(&node.get("data").await?, message, age);
+                    if holder.is_none() && had_holder {
+                        // The events of the response may not have been read yet.
+                        grown = Instant::now();
+                    } else if holder.is_none() {
+                        waterfall.is_complete = true;
+                        return Ok(());
+                    }
                 }
                 _ => {}
             }

@@ -1,9 +1,7 @@
 //! Usage: `customer bank@HOST:PORT AMOUNT`
 
-use std::time::Duration;
-
-use example_bank::{Balance, Bank, Deposit};
-use runtime::{Address, Node, World};
+use example_bank::Bank;
+use runtime::{Node, World};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -12,10 +10,9 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     };
     let node = Node::offline(World::Real);
     let pid = node.resolve(bank).await;
-    let bank = Address::<Bank>::new(pid.map_err(|error| error.to_string())?);
-    let (deposit, timeout) = (Deposit(amount.parse()?), Duration::from_secs(60));
-    match bank.ask_from(&node, deposit, timeout).await {
-        Ok(Balance(balance)) => println!("the balance is {balance}"),
+    let bank = node.client::<Bank>(&pid.map_err(|error| error.to_string())?);
+    match bank.deposit(amount.parse()?).await {
+        Ok(balance) => println!("the balance is {balance}"),
         Err(error) => return Err(error.to_string().into()),
     }
     Ok(())

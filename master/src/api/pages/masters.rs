@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use messages::v1::MasterInfo;
+use runtime::Context;
 use runtime::http::{Help, Published as Endpoint, Responder, Response};
-use runtime::{Context, Pid};
 use serde_json::json;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
@@ -66,7 +66,6 @@ runtime::local_message!(ListMasters = "master.ListMasters");
 
 pub(crate) fn list_others(
     master: &mut Master,
-    _: &Pid,
     ListMasters { known, responder }: ListMasters,
     context: &mut Context<'_, Master>,
 ) {

@@ -1,7 +1,7 @@
 //! The state behind a [`Context`].
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,6 +12,7 @@ use runtime_core::libprocess::{Envelope, RequestNumber};
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
+use super::awaiting::Awaited;
 use super::{Context, Timer};
 use crate::actors::actor::Actor;
 use crate::actors::event::{Answer, Event};
@@ -39,6 +40,12 @@ pub(crate) struct Core<A: Actor> {
     pub(crate) ownership: Ownership,
     /// Number of replies for which the actor [holds its mailbox](Context::hold_mailbox).
     pub(crate) holds: usize,
+    /// The key of the first timer that the present event can set.
+    pub(crate) event_key: u64,
+    /// That of the event which has begun the hold. Earlier timers wait, too.
+    pub(crate) hold_key: u64,
+    /// The async work that the present event has left.
+    pub(crate) awaited: VecDeque<Awaited<A>>,
     /// The askers of the requests that a supervised actor has begun and not answered. Their links outlast a
     /// restart, so they are told of a panic one by one.
     pub(crate) unanswered: RefCell<BTreeMap<RequestNumber, Pid>>,
@@ -69,6 +76,9 @@ impl<A: Actor> Core<A> {
             node,
             ownership,
             holds: 0,
+            event_key: 0,
+            hold_key: 0,
+            awaited: VecDeque::new(),
             unanswered: RefCell::default(),
             is_stopping: false,
             stop_delay: None,
@@ -117,6 +127,11 @@ impl<A: Actor> Core<A> {
         self.next_task
     }
 
+    pub(super) fn take_key(&mut self) -> u64 {
+        self.next_task += 1;
+        self.next_task - 1
+    }
+
     /// Awaits an [`Event::Answer`] under the next key. `timeout` returns the one that ends the wait.
     pub(crate) fn start_request(
         &mut self,
@@ -144,8 +159,7 @@ impl<A: Actor> Core<A> {
         then: Option<Call<A>>,
         task: impl Future<Output = Event> + 'static,
     ) -> u64 {
-        let key = self.next_task;
-        self.next_task += 1;
+        let key = self.take_key();
         self.mailbox
             .activity(|activity| activity.pending.insert(key, pending));
         let task = spawn(Arc::clone(&self.mailbox), pending.name, Box::pin(task));

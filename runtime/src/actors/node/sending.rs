@@ -12,6 +12,7 @@ use crate::actors::event::{Body, Event, Letter};
 use crate::actors::filter::Mail;
 use crate::actors::mailbox::{MAILBOX_POLL_INTERVAL, Mailbox};
 use crate::actors::records::{Kind, Reason, Waiting};
+use crate::actors::request::GiveUp;
 use crate::machine::log::warn;
 
 /// Size of the buffer in which a message is encoded at first. Most need no larger one.
@@ -21,7 +22,7 @@ const USUAL_BODY_BYTES: usize = 256;
 pub(crate) enum Delivery {
     /// It waits in this mailbox, whose limits hold its sender back.
     Queued(Arc<Mailbox>),
-    /// It has ended a request.
+    /// It has ended a request, or taken one back.
     Answered,
     Dropped,
 }
@@ -189,6 +190,12 @@ impl Node {
         if let Some(tell) = (envelope.response()).and_then(|number| self.inner.requests.end(number))
         {
             tell(Ok((name, letter)));
+            return Delivery::Answered;
+        }
+        if let Some(number) = envelope.request().filter(|_| name == GiveUp::NAME) {
+            if let Some(mailbox) = self.find(envelope.to.id.as_str()) {
+                mailbox.give_up(number);
+            }
             return Delivery::Answered;
         }
         // An actor may have a name that looks like a reply address.

@@ -30,6 +30,8 @@ pub(crate) enum Reason {
     Unencodable(String),
     /// The actor has ended while the message waited in its mailbox.
     Ended,
+    /// It is a request whose asker has given up before the actor began it.
+    GivenUp,
     /// Too much waits for the receiver's node.
     PeerFull,
     /// It waited or was being written when the connection ended.
@@ -46,6 +48,7 @@ impl fmt::Display for Reason {
             Self::Undecodable(why) => write!(f, "it cannot be decoded: {}", clip(why)),
             Self::Unencodable(why) => write!(f, "it cannot be encoded: {}", clip(why)),
             Self::Ended => f.write_str("the actor has ended before handling it"),
+            Self::GivenUp => f.write_str("its asker has given up before it began"),
             Self::PeerFull => f.write_str("too much waits for the receiver's node"),
             Self::ConnectionLost => f.write_str("the connection to the receiver's node has failed"),
             Self::BadSender => f.write_str("the sender's address is not acceptable"),
@@ -109,6 +112,7 @@ impl Drops {
             }
             Reason::PeerFull => self.peer_full.increment(),
             Reason::ConnectionLost => self.lost.increment(),
+            Reason::GivenUp => {}
         }
         self.add(now, to, name, from, reason.to_string());
     }

@@ -3,6 +3,7 @@
 use std::fs;
 use std::net::{SocketAddr, TcpListener};
 use std::process::Command;
+use std::time::Duration;
 
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -171,4 +172,51 @@ fn the_page_and_its_traces_obey_the_rules() {
     let rules = json!({"disabled_endpoints": {"paths": ["/__processes__"]}});
     let cluster = Cluster::master(&[&format!("--firewall_rules={rules}")]);
     assert_eq!(http::get(cluster.address, "/__actors__/data").status, 403);
+}
+
+#[test]
+#[expect(unreachable_pub, reason = "a public method is a request")]
+fn the_trace_of_a_request_without_a_response_fails() {
+    use actors::runtime::{self, Node, NodeConfig, Placement, Reply, World, actor};
+
+    struct Fetcher(Vec<Reply<u64>>);
+
+    #[actor]
+    impl Fetcher {
+        pub fn fetch(&mut self, reply: Reply<u64>) {
+            self.0.push(reply);
+        }
+    }
+
+    runtime::run(async {
+        let node = Node::start(NodeConfig::new(([127, 0, 0, 1], 0).into()))
+            .await
+            .unwrap();
+        let fetcher = node
+            .spawn("fetcher", Fetcher(Vec::new()), Placement::Here)
+            .unwrap();
+        let (client, address) = (Node::offline(World::Real), node.address());
+        let mut printed = tokio::task::spawn_blocking(move || {
+            let node = format!("--node={address}");
+            let trace = mesos(
+                address,
+                1,
+                &["trace", "--message=fetcher.fetch", "--timeout=15s", &node],
+            );
+            trace + &mesos(address, 0, &["actors", &address.to_string()])
+        });
+        let fetcher =
+            client.client_with_timeout::<Fetcher>(fetcher.pid(), Duration::from_millis(200));
+        let printed = loop {
+            tokio::select! {
+                printed = &mut printed => break printed.unwrap(),
+                response = fetcher.fetch() => assert!(response.is_err()),
+            }
+        };
+        let lines: [&[&str]; 2] = [
+            &["fetcher has not finished fetcher.fetch yet"],
+            &["fetcher", "waits for fetcher.fetch"],
+        ];
+        assert_in_order(&printed, &lines);
+    });
 }

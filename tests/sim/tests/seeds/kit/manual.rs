@@ -5,6 +5,7 @@ use std::path::Path;
 
 mod claimant;
 mod keeper;
+mod ledger;
 #[expect(dead_code, reason = "its `main` needs a real master")]
 mod retry;
 #[allow(clippy::print_stdout)]
@@ -23,7 +24,7 @@ const QUOTED: [&str; 11] = [
     "examples/bank/src/lib.rs",
     "examples/bank/src/bin/bank.rs",
     "examples/bank/src/bin/customer.rs",
-    "runtime/tests/nodes/replies.rs",
+    "tests/sim/tests/seeds/kit/manual/ledger.rs",
     "tests/sim/tests/seeds/kit/manual/writer.rs",
     "tests/sim/tests/seeds/kit/manual/retry.rs",
     "examples/primes/src/framework.rs",

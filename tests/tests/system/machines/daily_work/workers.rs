@@ -79,12 +79,12 @@ pub(super) fn watch_own_actors(office: &Office) {
     );
     let mut trace = laptop.spawn_as(
         "root",
-        "exec mesos trace --message=bank.Deposit --node=localhost:7100",
+        "exec mesos trace --message=bank.deposit --node=localhost:7100",
     );
-    trace.wait_for_line("Waiting for the next bank.Deposit");
+    trace.wait_for_line("Waiting for the next bank.deposit");
     laptop.run("./customer bank@localhost:7100 5");
     assert!(trace.wait().success());
-    trace.wait_for_line("Balance →");
+    trace.wait_for_line("deposit_response →");
     laptop.run("pkill -x bank");
 }
 
