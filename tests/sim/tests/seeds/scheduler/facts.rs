@@ -39,6 +39,8 @@ pub enum Fact {
     Promoting(usize),
     /// The scheduler has stored that a version with this program has succeeded.
     Established(Program),
+    /// A version without instances has succeeded, although its program has never worked.
+    Untried(Program),
     /// The operator asks for a service to be spread anew.
     Rebalancing(usize),
     /// The operator wants the instances off an agent.

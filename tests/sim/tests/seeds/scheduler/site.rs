@@ -1,7 +1,7 @@
 //! State that the hosts of a cluster with schedulers share: the running schedulers, and the ailments of
 //! machines and tasks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use extensions::networks::List;
 use model::ids::TaskId;
 use runtime::Node;
 use scheduler_core::backend::Backend;
-use scheduler_core::state::State;
+use scheduler_core::state::{Outcome, State};
 use scheduler_core::{Name, Version};
 use simulator::parts::Launch;
 use tokio::sync::Notify;
@@ -42,6 +42,8 @@ struct Shared {
     versions: BTreeMap<Name, (Version, Program)>,
     /// The latest version of each service that any scheduler has shown as stable.
     stable: BTreeMap<Name, Option<Version>>,
+    /// The versions that have succeeded without becoming stable.
+    untried: BTreeSet<(Name, Version)>,
     /// Megabytes that each machine has lost.
     lost_memory: BTreeMap<usize, u32>,
     /// Time until which launches fail, by agent.
@@ -311,6 +313,18 @@ impl Shared {
                     }
                 }
                 facts.extend(stable.map(established));
+                for (version, outcome) in &workload.outcomes {
+                    if *outcome == Outcome::Succeeded
+                        && Some(*version) > workload.stable
+                        && workload
+                            .revisions
+                            .get(version)
+                            .is_some_and(|revision| revision.spec.service().is_some())
+                        && self.untried.insert((name.clone(), *version))
+                    {
+                        facts.push(Fact::Untried(program(*version)));
+                    }
+                }
             }
             process.shown = state;
         }

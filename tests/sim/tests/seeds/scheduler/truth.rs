@@ -845,6 +845,7 @@ impl Truth {
             Fact::SlowWrite(took) => self.extend_disturbance(now.saturating_sub(*took), now + LAG),
             Fact::Promoting(_)
             | Fact::Established(_)
+            | Fact::Untried(_)
             | Fact::Evacuated(_)
             | Fact::Probed(_)
             | Fact::Rebalancing(_)

@@ -169,7 +169,7 @@ impl Rule for Order {
             Some((task, truth.plan.part(task.workload())?))
         };
         match event {
-            Event::Fact(Fact::Established(program)) => {
+            Event::Fact(Fact::Established(program) | Fact::Untried(program)) => {
                 self.established.insert(*program);
                 None
             }

@@ -20,6 +20,7 @@ pub struct Versions {
     /// The programs that each workload has had, in order, each with whether it has succeeded in that turn.
     history: BTreeMap<usize, Vec<(Program, bool)>>,
     established: BTreeSet<Program>,
+    untried: BTreeSet<Program>,
     /// The length of each history at the time of the export.
     exported: BTreeMap<usize, usize>,
 }
@@ -112,7 +113,7 @@ impl Versions {
         let mut tasks = truth
             .tasks_of(awaited.workload)
             .filter(|it| it.launch.program == awaited);
-        let has_arrived = self.established.contains(&awaited)
+        let has_arrived = (self.established.contains(&awaited) || self.untried.contains(&awaited))
             && (since.any(|it| it.count == Some(0)) || tasks.any(|it| it.serves_from.is_some()));
         let limits = [(!is_in_force, Limit::LaterRequest)];
         truth.violates("versions", !has_arrived, &limits).then(|| {
@@ -169,6 +170,10 @@ impl Rule for Versions {
                     // The leader that has stored it may have ended before it was seen.
                     None => history.push((*program, true)),
                 }
+                None
+            }
+            Event::Fact(Fact::Untried(program)) => {
+                self.untried.insert(*program);
                 None
             }
             Event::Fact(Fact::Exported) => {
