@@ -79,7 +79,13 @@ pub(super) fn plan(
     planner.plan.has_started = planner.has_started();
     planner.stop_unhealthy();
     if planner.is_confirmed() {
-        planner.stop_outdated(min_available);
+        // An instance that has failed for good lowers the wanted number, but must not end the one that it should replace.
+        let awaits_revert = target.spec.starts_first()
+            && rollout_started.is_some()
+            && workload.has_failed_instance(target.config);
+        if !awaits_revert {
+            planner.stop_outdated(min_available);
+        }
         planner.plan.progress = planner.progress(rollout_started);
     }
     if let Some(obstacle) = planner.obstacle() {

@@ -1,7 +1,7 @@
 //! Services whose new instances start beside the old ones, on the same volumes.
 
 use scheduler_core::request::Change;
-use scheduler_core::spec::{Constraint, HostPort, Operator, Service, Spec};
+use scheduler_core::spec::{Constraint, HostPort, Operator, Restart, Service, Spec};
 use scheduler_core::state::Outcome;
 
 use crate::cluster::{Cluster, name, put, service};
@@ -57,8 +57,13 @@ fn the_old_instances_serve_until_the_new_ones_are_available() {
 
 #[test]
 fn a_failed_version_is_reverted_and_the_old_instance_never_stops() {
+    let never = |service: &mut Service| {
+        start_first(service);
+        service.restart = Restart::Never;
+    };
     for bad in [
         web("crash", 1),
+        with(service("crash", 1, never), &["media"]),
         with(with_order(checked("sick", 1)), &["media"]),
     ] {
         with_and_without_failovers(2, |cluster| {
