@@ -28,7 +28,7 @@ use crate::actors::links::{ExitReason, LinkScope, Linker};
 use crate::actors::mailbox::{Mailbox, Queued};
 use crate::actors::open_requests::OpenRequests;
 use crate::actors::records::Drops;
-use crate::actors::records::exits::Exits;
+use crate::actors::records::exits::{Exit, Exits};
 use crate::machine::limits::Limits;
 use crate::machine::metrics::registry::Registry;
 use crate::machine::metrics::{Counter, Metrics};
@@ -245,9 +245,9 @@ impl Node {
     }
 
     /// Returns the latest ends of actors.
-    #[cfg(feature = "http")]
-    pub(crate) fn exits(&self) -> &Exits {
-        &self.inner.exits
+    #[doc(hidden)]
+    pub fn exits(&self) -> Vec<Exit> {
+        self.inner.exits.list()
     }
 
     /// Returns the account of the memory that requests take.

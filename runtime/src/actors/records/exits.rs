@@ -47,7 +47,6 @@ impl Exits {
     }
 
     /// Returns the ends, the latest first.
-    #[cfg(feature = "http")]
     pub(crate) fn list(&self) -> Vec<Exit> {
         let mut all: Vec<_> = lock(&self.0).iter().flatten().cloned().collect();
         all.sort_by(|one, other| other.at_ms.total_cmp(&one.at_ms));

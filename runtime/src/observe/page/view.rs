@@ -64,7 +64,7 @@ pub(super) fn of(node: &Node) -> NodeView {
         peers,
         peer_count,
         dropped: node.drops().list(None),
-        exits: node.exits().list(),
+        exits: node.exits(),
     }
 }
 
